@@ -11,7 +11,7 @@ import (
 )
 
 func wholeColumns(n int) *Input {
-	in := &Input{MaySplit: func(int, keyrange.Range) bool { return true }}
+	in := &Input{Grain: Even, MaySplit: func(int, keyrange.Range) bool { return true }}
 	for range n {
 		in.Columns = append(in.Columns, Column{Pieces: []Piece{{Range: keyrange.Whole()}}, Partitions: 1, Splittable: true})
 	}
@@ -71,6 +71,31 @@ func TestOnePartitionGivesNearlyTheSpeedOfItsMembers(t *testing.T) {
 			largest = max(largest, share)
 		}
 		require.GreaterOrEqual(t, 1/largest, map[int]float64{7: 6, 8: 7.5, 32: 28}[n], "%d members", n)
+	}
+}
+
+func TestTheGrainBoundsLanesOrShares(t *testing.T) {
+	for columns := 1; columns <= 3; columns++ {
+		coarse, fine := wholeColumns(columns), wholeColumns(columns)
+		coarse.Grain, fine.Grain = Coarse, Fine
+		for n := 1; n <= 32; n++ {
+			for _, in := range []*Input{coarse, fine} {
+				in.Members = append(in.Members, Member{Worker: keyrange.Worker(n), Weight: 100})
+				Divide(in)
+				before := slices.Clone(in.Columns)
+				Divide(in)
+				require.Equal(t, before, in.Columns, "a fixed point")
+				require.Len(t, shares(t, in), n)
+			}
+			lanes := 0
+			for _, c := range coarse.Columns {
+				lanes += len(c.Pieces)
+			}
+			require.Equal(t, max(n, columns), lanes)
+			for _, share := range shares(t, fine) {
+				require.LessOrEqual(t, share*float64(n)/float64(columns), 17.0/16)
+			}
+		}
 	}
 }
 

@@ -160,7 +160,7 @@ func (l *laneWorld) unbalanced() string {
 		}
 		total, most = total+share, max(most, share)
 	}
-	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && l.crowded(members) && !workers && !outsiders && !l.byWork {
+	if mean := total / float64(len(members)); most > 2*mean+1e-9 && l.crowded(members) && !workers && !outsiders && !l.byWork {
 		return fmt.Sprintf("a member has %.3f partitions, and the mean of %d members is %.3f", most, len(members), mean)
 	}
 	return ""

@@ -42,8 +42,9 @@ type topicFetch struct {
 type partitionFetch struct {
 	first, resumed, lowest, last int64 // fetch offsets; see [Run]
 	began, resumedAt, named      time.Time
-	session                      uint64 // in which it was last named; 0: it has left that one
-	served                       int64  // see [Conn.Served]
+	session                      uint64        // in which it was last named; 0: it has left that one
+	served                       int64         // see [Conn.Served]
+	overhead                     time.Duration // likewise
 	servedAt, rewoundAt          time.Time
 	movedAt                      time.Time // when last has changed
 }
@@ -85,8 +86,8 @@ func (c *Conn) Note(clientID, host string, version int16, body []byte, now time.
 }
 
 // Served notes that the response to the last request has records of a lane, up to an offset. The topic is named as in the request: by
-// its name, or else by its id. c may be nil.
-func (c *Conn) Served(topic string, id [16]byte, committed bool, number int32, upTo int64, now time.Time) {
+// its name, or else by its id. overhead is for [Run.Overhead]. c may be nil.
+func (c *Conn) Served(topic string, id [16]byte, committed bool, number int32, upTo int64, overhead time.Duration, now time.Time) {
 	if c == nil {
 		return
 	}
@@ -100,6 +101,7 @@ func (c *Conn) Served(topic string, id [16]byte, committed bool, number int32, u
 	if t := c.topics[string(c.key)]; t != nil && t.partitions[number] != nil {
 		p := t.partitions[number]
 		p.served, p.servedAt = upTo, now
+		p.overhead = overhead
 	}
 }
 

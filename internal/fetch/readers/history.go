@@ -77,6 +77,8 @@ type Run struct {
 	Rested time.Duration `json:"rested,omitempty"`
 	// Served is the last response with records of a lane, and the offset after them; zero: there was none.
 	Served Mark `json:"served,omitzero"`
+	// Overhead is the time that the client then took for a response of any size; 0: none was known.
+	Overhead time.Duration `json:"overhead,omitempty"`
 	// Rewound says that a request of the last [rewindLasts] went back.
 	Rewound     bool `json:"rewound,omitempty"`
 	Uncommitted bool `json:"uncommitted,omitempty"` // its isolation level
@@ -189,7 +191,7 @@ func (tr *Trace) add(q *TraceQuery, run runState, closed bool, now time.Time) {
 			Client: run.client, Version: run.version, Closed: closed,
 			First: Mark{run.first, now.Sub(run.began)}, Resumed: Mark{run.resumed, now.Sub(run.resumedAt)}, Last: Mark{run.last, now.Sub(run.named)},
 			Rewound: now.Sub(run.rewoundAt) < rewindLasts, Uncommitted: !run.committed, UnknownLibrary: run.unknown,
-			Rested: now.Sub(run.movedAt),
+			Rested: now.Sub(run.movedAt), Overhead: run.overhead,
 		})
 		if run.served > 0 {
 			tr.Runs[len(tr.Runs)-1].Served = Mark{run.served, now.Sub(run.servedAt)}

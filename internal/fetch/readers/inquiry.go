@@ -102,6 +102,8 @@ type Reading struct {
 	Ambiguous bool
 	// Served is the offset after the last records of a lane that it may have been sent; 0: none.
 	Served int64
+	// Overhead is the highest [Run.Overhead] of the connections that may have sent them.
+	Overhead time.Duration
 	// If Fetched, these say that all its connections are closed, that one has lately gone back, and that all fetch read_uncommitted.
 	Closed, Rewound, Uncommitted bool
 }
@@ -187,6 +189,7 @@ func (a *attribution) add(run *Run, reply *Reply) {
 	a.Rewound = a.Rewound || run.Rewound
 	if run.Served.Age <= maybeSince {
 		a.Served = max(a.Served, run.Served.Offset)
+		a.Overhead = max(a.Overhead, run.Overhead)
 	}
 	if !a.Fetched || run.Lowest() < a.lowest {
 		a.lowest = run.Lowest()

@@ -242,13 +242,13 @@ func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
 func TestOnlyRecordsSinceTheGrantCountAsServed(t *testing.T) {
 	r := &grantRig{rig: newRig()}
 	c := r.connect(100)
-	c.Served("orders", [16]byte{}, false, 0, 150, r.now)
+	c.Served("orders", [16]byte{}, false, 0, 150, 0, r.now)
 	r.grant()
 	r.fetchFrom(c, host, 100)
 	got := r.reading()
 	require.Equal(t, []any{int64(0), true, false, false}, []any{got.Served, got.Uncommitted, got.Rewound, got.Closed})
 
-	c.Served("orders", [16]byte{}, false, 0, 101, r.now)
+	c.Served("orders", [16]byte{}, false, 0, 101, 0, r.now)
 	r.fetchFrom(c, host, 101, 100).Close()
 	got = r.reading()
 	require.Equal(t, []any{int64(101), true, true}, []any{got.Served, got.Rewound, got.Closed})

@@ -198,6 +198,8 @@ type Reading struct {
 	LowestKnown bool
 	// Served is the offset after the last records of a lane that it has been sent; 0: none. Responses for whole partitions are not seen.
 	Served int64
+	// Overhead is the time that it takes for a response of any size, as the pace of its connection has measured it; 0: none is known.
+	Overhead time.Duration
 	// If Fetched, these say that all its connections are closed, that one has lately gone back, and that all fetch read_uncommitted.
 	Closed, Rewound, Uncommitted bool
 	// DaemonGone says that a daemon was gone at the last look. The member may be waiting for its response.
@@ -244,6 +246,7 @@ type LaneDescription struct {
 	// Useful is how many consumers the group can keep busy, and UsefulWhy the reason; 0: not known.
 	Useful    int
 	UsefulWhy string
+	Parts     *balance.Parts // of the present backlog; nil: not measured
 
 	Group     string
 	Mode      lane.Mode // On, NoMerge or Off

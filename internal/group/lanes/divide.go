@@ -54,6 +54,10 @@ func (ts *topicSet) lacksHolders() bool { return !ts.undecided && ts.laneHolders
 func (pl *Planner) divideCopartitions(copartitions []*copartitioned, b *budget, splits bool) {
 	ts := b.topicSet
 	in := lane.Input{Members: pl.poolOf(ts, copartitions), DealOnly: ts.unsure || ts.undecided && slices.ContainsFunc(copartitions, (*copartitioned).isForced)}
+	if !ts.balance.announced || slices.ContainsFunc(copartitions, func(cp *copartitioned) bool { return pl.hasLanes(cp.keys[0]) }) {
+		ts.balance.grain, ts.balance.announced = pl.grainOf(ts, copartitions), false
+	}
+	in.Grain = ts.balance.grain
 	for _, cp := range copartitions {
 		in.Columns = append(in.Columns, lane.Column{Pieces: cp.unparked(), Partitions: len(cp.keys), Splittable: cp.crowded && cp.splittable})
 	}
@@ -85,7 +89,7 @@ func (pl *Planner) planMerges(copartitions []*copartitioned, members int, awaite
 			cp.mustMerge = pl.watchdog.whyLevelledBack()
 			cp.levels = cp.mustMerge != ""
 		}
-		needless := !cp.crowded && !cp.hot || ts.lacksHolders() || cp.besideDenied
+		needless := !cp.crowded && !cp.hot || ts.lacksHolders() || cp.besideDenied || slices.Contains(pl.merger.futile, cp.keys[0])
 		spare := len(cp.pieces) - 2*len(cp.parked)
 		worn := 4*spare >= 3*(MaxPerPartition(&pl.leader.Config)-2*len(cp.parked)) && spare*len(copartitions) > 8*members && !ts.balance.Searching()
 		switch due := pl.watchdog.mergeDue(cp, needless || worn || pl.hasRetried(cp.keys...) || slices.Contains(awaited, i) && !cp.forced); {

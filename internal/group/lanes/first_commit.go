@@ -64,6 +64,8 @@ func (pl *Planner) expectLanes(ts *topicSet) {
 			low, _ := lane.Halves(r)
 			return !numbering.Pooled(lane.Lane{Partition: copartitions[i].keys[0].Partition, Range: low})
 		}}
+		in.Grain = pl.grainOf(ts, copartitions)
+		ts.balance.grain, ts.balance.announced = in.Grain, true
 		for _, cp := range copartitions {
 			in.Columns = append(in.Columns, lane.Column{Pieces: cp.pieces, Partitions: 1, Splittable: true})
 		}
@@ -80,6 +82,7 @@ func (pl *Planner) expectLanes(ts *topicSet) {
 // would get the partition back whole. pl may be nil.
 func (pl *Planner) TargetExpired() bool {
 	return pl != nil && (pl.replanAt > 0 && pl.leader.Now >= pl.replanAt || pl.plannedProbe != pl.probeVersion() ||
+		slices.ContainsFunc(pl.host.Members(), pl.hasPledged) ||
 		slices.ContainsFunc(pl.topicSets, func(ts *topicSet) bool { return slices.ContainsFunc(ts.uncommitted, pl.hasCommit) }))
 }
 

@@ -18,6 +18,7 @@ type Member struct {
 	sees         map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
 	reminder     reminder
 	turns        turns
+	offer        offer
 	busy         trust.Busy[partitionRange]
 	noLanes      string        // why a plain member gets no lanes
 	fetchedLanes bool          // this leader has seen it fetch a lane

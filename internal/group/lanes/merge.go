@@ -67,6 +67,8 @@ type merger struct {
 	// revocationRepeats says that a merge has failed after a member had released its lanes without a commit. Each revocation then repeats
 	// records, so later attempts first wait for commits; see [merger.mayRevoke].
 	revocationRepeats bool
+	// futile has the first partition of each co-partitioned set whose split the balancer wants undone. Each gets one attempt.
+	futile []layout.Key
 }
 
 // phase is how far a [merge] has come. It only rises, except that a [levelling] may go back.
@@ -143,6 +145,7 @@ func (mg *merger) endMerge(m *merge) {
 	for _, key := range m.keys {
 		delete(mg.merges, key)
 	}
+	mg.futile = slices.DeleteFunc(mg.futile, func(key layout.Key) bool { return key == m.keys[0] })
 	mg.host.Replan()
 }
 
@@ -180,10 +183,10 @@ func (mg *merger) beginMerge(cp *copartitioned) {
 }
 
 // caughtUp reports whether no lane of a co-partitioned set has a backlog. Records at or beyond a hold do not count, since the member cannot
-// get them.
+// get them. Nor do those of a futile split, which wait in the members' buffers until they are revoked.
 func (mg *merger) caughtUp(cp *copartitioned, holds map[layout.Key]int64) bool {
 	for _, key := range cp.keys {
-		if !mg.hasLanes(key) {
+		if !mg.hasLanes(key) || slices.Contains(mg.futile, cp.keys[0]) && len(mg.watcher.watchOf(key).ends) > 0 {
 			continue
 		}
 		for r := range layout.UnparkedCut(mg.partitionOf(key)) {

@@ -126,6 +126,7 @@ func (pl *Planner) Plan(p *layout.Plan) {
 		}
 	}
 	pl.restLanes(p)
+	pl.demandPledges(p)
 	pl.planDeliveries(p)
 	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.copartitions[key] == nil })
 	maps.DeleteFunc(pl.unsplit, func(key layout.Key, _ int) bool { return pl.copartitions[key] == nil })

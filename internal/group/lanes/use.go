@@ -35,7 +35,7 @@ type cohort struct {
 	subscribers []int
 	joins       bool // some subscriber needs the topics co-partitioned
 	owners      int  // of all subscribers
-	crowded     bool // no topic has a partition for each owner; otherwise only a backlog splits one
+	crowded     bool // Kafka would leave an owner without a partition; otherwise only a backlog splits one
 }
 
 // cohortsOf groups the subscribed topics, in the order of their first names. complete is false if the image lacks a topic.
@@ -70,7 +70,15 @@ func cohortsOf(st *image.State, subscribers []subscriber) (cohorts []*cohort, co
 			c.owners += subscribers[i].owners
 			c.joins = c.joins || subscribers[i].joins
 		}
-		c.crowded = !slices.ContainsFunc(c.topics, func(t *image.Topic) bool { return int(t.Partitions) >= c.owners })
+		places := 0
+		for _, t := range c.topics {
+			if c.joins { // the same members get the partitions of one number in all topics
+				places = max(places, int(t.Partitions))
+			} else {
+				places += int(t.Partitions)
+			}
+		}
+		c.crowded = places < c.owners
 	}
 	return cohorts, complete
 }

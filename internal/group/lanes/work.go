@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/group/loads"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -17,6 +19,11 @@ type topicSetBalance struct {
 	// As of the last target:
 	pool      []lane.Member // by worker
 	divisible int           // co-partitioned sets that may be split to give each member a share
+	grain     lane.Grain    // of the last division by slots
+	// announced says that the members have been shown the lanes of that grain for a first split, which would wait for any others.
+	announced bool
+	// reclaims counts how often pieces were taken back from absent members since the last measurement.
+	reclaims int
 }
 
 // balances reports whether the balancers may measure and decide.
@@ -38,6 +45,7 @@ func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
 		return false
 	}
 	pool := slices.SortedFunc(slices.Values(ts.pool), func(a, b lane.Member) int { return int(a.Worker) - int(b.Worker) })
+	reclaimed := pl.reclaim(ts)
 	divisible, orphans := 0, false
 	employed := make([]bool, len(pool))
 	for _, cp := range ts.copartitions {
@@ -63,6 +71,10 @@ func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
 	for i := 0; d != nil && i < len(ts.copartitions); i++ {
 		ts.copartitions[i].pieces = b.substitute(ts.copartitions[i], d.Pieces[i])
 	}
+	if d != nil && reclaimed {
+		ts.balance.reclaims++
+		pl.offer(ts, d, false)
+	}
 	return d != nil
 }
 
@@ -74,7 +86,11 @@ func (pl *Planner) balance() {
 	pl.balanceAt = pl.leader.Now + layout.LookupInterval/4
 	for _, ts := range pl.topicSets {
 		state := ts.balance.State()
-		if !ts.undecided && !ts.unsure && ts.gatherings == nil && pl.holdsTarget(ts) {
+		switch {
+		case ts.undecided || ts.unsure || ts.gatherings != nil:
+		case pl.hasUntaken(ts):
+			pl.host.Replan()
+		case pl.holdsTarget(ts):
 			pl.balanceTopicSet(ts)
 		}
 		returns := state != balance.BySlots && ts.balance.State() == balance.BySlots
@@ -89,7 +105,10 @@ func (pl *Planner) holdsTarget(ts *topicSet) bool {
 	for _, cp := range ts.copartitions {
 		for _, key := range cp.keys {
 			pi := pl.partitionOf(key)
-			if pi == nil || pl.merger.merges[key] != nil || len(pi.Drains) > 0 {
+			if pi == nil || pl.merger.merges[key] != nil || slices.ContainsFunc(pi.Drains, func(d image.DrainImage) bool {
+				mb := pl.host.Owner(d.Worker)
+				return mb == nil || mb.offer.pledge == nil // a busy member may keep its pledge for minutes
+			}) {
 				return false
 			}
 			if slices.ContainsFunc(cp.pieces, func(p lane.Piece) bool { return pi.SoleOwner(p.Range).Worker != p.Owner }) {
@@ -108,10 +127,16 @@ func (pl *Planner) balanceTopicSet(ts *topicSet) {
 		}
 		return b
 	}
+	ts.balance.reclaims = 0
 	d := ts.balance.Step(pl.workOf(ts, budget))
 	if d == nil {
 		return
 	}
+	if d.Cause == balance.Futile {
+		pl.undoSplits(ts, d.Undo)
+		return
+	}
+	pl.offer(ts, d, true)
 	for i, cp := range ts.copartitions {
 		for _, key := range cp.keys {
 			pl.remembered[key] = budget().substitute(cp, d.Pieces[i])
@@ -119,6 +144,41 @@ func (pl *Planner) balanceTopicSet(ts *topicSet) {
 	}
 	pl.host.Replan()
 	loads.NoticeDivision(pl.group, d, pl.host.Owner(d.Worker).ID)
+}
+
+// undoSplits has the co-partitioned sets of some logs merged. The merge does not wait for the records that the members are buffering.
+func (pl *Planner) undoSplits(ts *topicSet, logs []*balance.Log) {
+	for _, cp := range ts.copartitions {
+		if pl.mode == lane.On && slices.Contains(logs, loads.Of(pl.group, cp.keys[0])) && !slices.Contains(pl.merger.futile, cp.keys[0]) {
+			pl.merger.futile = append(pl.merger.futile, cp.keys[0])
+			pl.host.Replan()
+			pl.leader.Notice(event.Notice{
+				Kind: event.WorkDivided, Group: pl.group.Name, Generation: pl.group.Generation, Subject: cp.keys[0].Subject(),
+				Reason: "the split of " + cp.keys[0].String() + " only lengthens the wait for commits, and is undone",
+			})
+		}
+	}
+}
+
+// grainOf returns how finely some co-partitioned sets are divided by slots. While the members keep up, a lane each is enough, since the
+// balancer divides further as soon as one falls behind. The lowest offset of a split partition does not tell a backlog from records in
+// the members' buffers, so there the balancer must have seen it.
+func (pl *Planner) grainOf(ts *topicSet, copartitions []*copartitioned) lane.Grain {
+	if pl.group.SplitsByCounts() || ts.hasWorkers {
+		return lane.Even
+	}
+	known, grain := ts.balance.grain != lane.Coarse || ts.balance.Use().Limit != balance.NoBacklog, lane.Coarse
+	for _, cp := range copartitions {
+		for _, key := range cp.keys {
+			if known || !pl.hasLanes(key) {
+				grain = max(grain, loads.Grain(pl.group, key, pl.host.Log(key)))
+			}
+		}
+	}
+	if pl.mode != lane.On { // no merge would undo it
+		return min(grain, lane.Even)
+	}
+	return grain
 }
 
 // workOf returns the balancer's input for the pieces of a topic set.
@@ -133,7 +193,8 @@ func (pl *Planner) workOf(ts *topicSet, budget func() *budget) *balance.Input {
 	members := make(map[keyrange.Worker]*balance.Member, len(ts.pool))
 	for i, m := range ts.pool {
 		in.Members[i] = balance.Member{Worker: m.Worker, WholeOnly: m.WholeOnly, CommittedAt: pl.commitTimeOf(m.Worker)}
-		in.Members[i].Patience = pl.host.Owner(m.Worker).Rebalance
+		mb := pl.host.Owner(m.Worker)
+		in.Members[i].Patience, in.Members[i].Absent = mb.Rebalance, pl.isAbsent(ts, mb)
 		members[m.Worker] = &in.Members[i]
 	}
 	for _, cp := range ts.copartitions {
@@ -187,6 +248,7 @@ func (ws *Watcher) AddProgress(p *balance.Piece, key layout.Key, owner *balance.
 	p.Delay = max(p.Delay, delay)
 	p.ManyKeys = p.ManyKeys || b.ManyKeys
 	owner.Unknown = owner.Unknown || ws.isOld(b)
+	owner.Overhead = max(owner.Overhead, b.Reading.Overhead)
 	if mb := ws.host.Owner(p.Owner); mb != nil && mb.Plain {
 		owner.CommittedAt = min(owner.CommittedAt, b.CommittedAt)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -28,6 +29,13 @@ func Of(g *kind.Group, key layout.Key) *balance.Log { return g.Loads.Of(kind.Loa
 func FollowsEnd(g *kind.Group, key layout.Key) bool {
 	at, ok := progressOf(g.Image, key)
 	return ok && Of(g, key).Active(g.Leader.Now, at.Offset, activeFor)
+}
+
+// Grain returns how evenly the present lag of a partition is worth dividing.
+func Grain(g *kind.Group, key layout.Key, log layout.Log) lane.Grain {
+	FollowsEnd(g, key) // the last commit may be newer than the last lookup
+	at, _ := progressOf(g.Image, key)
+	return Of(g, key).Grain(log.End - max(at.Offset, log.Start))
 }
 
 // ForgetDeleted drops the logs of deleted topics.
@@ -132,7 +140,7 @@ func NoticeDivision(g *kind.Group, d *balance.Decision, memberID string) {
 		n.Kind, n.Reason = event.LanesHalved, "it has a slow key, and keeps a part of the lanes that may have it"
 	case balance.Isolated:
 		n.Kind, n.Reason = event.LanesHalved, "it keeps only the lane of a slow key, which cannot be halved further"
-	case balance.Idle, balance.Changed:
+	default:
 		n.Reason = "it has hardly any records, and gets a share again"
 	}
 	g.Leader.Notice(n)

@@ -126,6 +126,7 @@ func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Durat
 	if found.Fetched {
 		h.Fetched, h.Last = true, found.Last
 		h.Served = max(h.Served, found.Served)
+		h.Overhead = found.Overhead
 		h.Closed, h.Rewound = found.Closed, found.Rewound
 		h.Uncommitted = found.Uncommitted
 	}

@@ -226,7 +226,7 @@ func (g *Group) revocationLimit(mb *member) {
 		return
 	}
 	g.Leader.Timers.Arm(&mb.revocationEnd, g.Leader.Now+kind.RetryDelay) // the record of its release or its removal may fail
-	if mb.Joining == 0 {
+	if mb.Joining == 0 && !g.lanes.Spares(mb.shared()) {
 		g.expel(mb, "did not revoke its partitions within the rebalance timeout")
 	}
 }

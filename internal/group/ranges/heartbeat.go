@@ -84,6 +84,10 @@ func (g *Group) memberLimit(mb *member) {
 	if mb.Joining > 0 || mb.Sync != 0 || !mb.Joined && !mb.RejoinDemanded {
 		return
 	}
+	if !mb.Joined && g.lanes.Spares(mb.shared()) {
+		g.Leader.Timers.Arm(&mb.rebalanceEnd, g.Leader.Now+mb.Rebalance)
+		return
+	}
 	why := "did not join again within the rebalance timeout"
 	if mb.Joined {
 		why = "did not sync within the rebalance timeout"

@@ -123,6 +123,7 @@ func TestWarningsWaitWhileADaemonIsGone(t *testing.T) {
 func TestUnfetchedWaitsForAMemberThatWorksThroughAnotherLane(t *testing.T) {
 	w := newWatchdogWorld(t, "g", application{})
 	w.setMode(lane.NoMerge)
+	w.end = -1
 	w.split()
 	run := func(d time.Duration) {
 		for range d / time.Second {

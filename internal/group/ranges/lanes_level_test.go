@@ -62,7 +62,7 @@ func TestTheWayBackHoldsTheFasterLanesForTheSlowest(t *testing.T) {
 		require.NotContains(t, w.processed[target:], 1)
 		require.Equal(t, joins, w.joins)
 		d := w.describe().Lanes
-		require.Regexp(t, `t-0 is not merged: lane 1\d\d \(client id "c\d+" on host /h\) is at offset \d+, and the faster lanes wait`, d.WaitsFor)
+		require.Regexp(t, `t-0 is not merged: lane \d{3} \(client id "c\d+" on host /h\) is at offset \d+, and the faster lanes wait`, d.WaitsFor)
 		require.Contains(t, d.Notes, d.WaitsFor)
 		require.Empty(t, d.Findings)
 		w.awaitWhole()
@@ -117,9 +117,11 @@ func TestAStalledLaneWarnsAndOnlyForceEndsTheWait(t *testing.T) {
 
 func TestALaneThatWaitsForItsTurnHasNotStalled(t *testing.T) {
 	backlog := func(t *testing.T) *laneWorld {
-		w := splitWorld(t, 3)
-		w.rate = 100
-		c := w.consumers[0]
+		w := splitWorld(t, 4)
+		w.keep(3)
+		w.run(5 * time.Second)
+		w.rate = 75
+		c := slices.MaxFunc(w.consumers, func(a, b *plainConsumer) int { return len(a.positions) - len(b.positions) })
 		require.Greater(t, len(c.positions), 1)
 		c.laneByLane, c.busyUntil = true, w.Now.Add(20*time.Second)
 		w.run(20 * time.Second)

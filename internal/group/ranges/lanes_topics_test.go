@@ -146,7 +146,7 @@ func (w *topicsWorld) holders(topics ...string) int {
 }
 
 func TestAQuietTopicDoesNotKeepBusyOnesWhole(t *testing.T) {
-	for _, quiet := range []subscribedTopic{{"q", topicQuiet, 1}, {"q", topicQuiet, 5}, {"q", topicCommitted, 3}, {"q", topicWithheld, 1}} {
+	for _, quiet := range []subscribedTopic{{"q", topicQuiet, 1}, {"q", topicQuiet, 3}, {"q", topicCommitted, 3}, {"q", topicWithheld, 1}} {
 		w := newTopicsWorld(t, "roundrobin", []subscribedTopic{{"a", topicCommitted, 1}, {"b", topicCommitted, 1}, quiet})
 		w.resize(3)
 		w.resize(6)
@@ -159,6 +159,16 @@ func TestAQuietTopicDoesNotKeepBusyOnesWhole(t *testing.T) {
 func TestASmallQuietTopicStaysWholeWhileEachMemberHasAPartition(t *testing.T) {
 	w := newTopicsWorld(t, "range", []subscribedTopic{{"orders", topicCommitted, 6}, {"retries", topicCommitted, 1}})
 	w.resize(6)
+	require.False(t, w.image().IsRange())
+}
+
+func TestManySmallTopicsStayWholeWhileEachMemberHasAPartition(t *testing.T) {
+	var topics []subscribedTopic
+	for i := range 40 {
+		topics = append(topics, subscribedTopic{fmt.Sprintf("t%02d", i), topicCommitted, 1})
+	}
+	w := newTopicsWorld(t, "sticky", topics)
+	w.resize(4)
 	require.False(t, w.image().IsRange())
 }
 
@@ -189,7 +199,15 @@ func TestNoFewerMembersWorkThanUnderKafkasAssignors(t *testing.T) {
 // requireWork compares the members at work with the most that the group's assignor could employ.
 func (w *topicsWorld) requireWork(t require.TestingT) {
 	members, onKafka := len(w.members), 0
-	crowded := !slices.ContainsFunc(w.topics, func(t subscribedTopic) bool { return int(t.Partitions) >= members })
+	places := 0
+	for _, topic := range w.topics {
+		if w.assignor == "range" {
+			places = max(places, int(topic.Partitions))
+		} else {
+			places += int(topic.Partitions)
+		}
+	}
+	crowded := places < members
 	if !w.image().IsRange() {
 		require.False(t, crowded, "no lanes")
 		return

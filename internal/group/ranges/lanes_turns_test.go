@@ -27,8 +27,8 @@ func readOneAtATime(c *plainConsumer) {
 func newBoundedWorld(t *testing.T, cooperative bool) *watchdogWorld {
 	w := newWatchdogWorld(t, "g", application{})
 	w.cooperative = cooperative
-	w.split()
 	w.end = -1 // with the default, each commit shows a backlog
+	w.split()
 	readOneAtATime(w.consumers[0])
 	w.leaveBacklogToOne()
 	w.run(20 * time.Second)
@@ -109,11 +109,12 @@ func TestLanesThatMustNotBeMergedGoOnTakingTurns(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
-// pauseOneLane makes the first member skip one lane of another member, and then hold all.
+// pauseOneLane splits the group, and makes the first member skip one lane of another member, and then hold all.
 func (w *watchdogWorld) pauseOneLane() {
+	w.end = -1
+	w.split()
 	paused := slices.Max(slices.Collect(maps.Keys(w.consumers[1].positions)))
 	w.app.skips = func(number int32) bool { return number == paused }
-	w.end = -1
 	w.leaveBacklogToOne()
 }
 
@@ -128,7 +129,6 @@ func (w *laneWorld) leaveBacklogToOne() {
 
 func TestATurnThatDoesNotHelpEndsSoon(t *testing.T) {
 	w := newWatchdogWorld(t, "g", application{})
-	w.split()
 	w.pauseOneLane()
 	idle := 0
 	for range 180 {
@@ -145,7 +145,6 @@ func TestATurnThatDoesNotHelpEndsSoon(t *testing.T) {
 func TestAPauseThatOneTurnEndsCostsNoLanes(t *testing.T) {
 	w := newWatchdogWorld(t, "g", application{})
 	w.setMode(lane.NoMerge)
-	w.split()
 	w.pauseOneLane()
 	w.run(20 * time.Second)
 	for !w.hasRestingLanes() {

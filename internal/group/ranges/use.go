@@ -68,6 +68,10 @@ func (g *Group) describeMeasuredUse(d *event.LaneDescription) {
 		d.UsefulWhy = use.Range.String() + " of " + where + " has " + strconv.Itoa(use.Percent) + " % of the work, and cannot be split"
 	}
 	d.Useful = use.Members + others
+	if use.Parts != nil {
+		d.Parts = new(*use.Parts)
+		d.Parts.Others = others
+	}
 	if d.Useful <= len(g.workers) {
 		d.Notes = append(d.Notes, "more consumers than "+strconv.Itoa(d.Useful)+" do not end the backlog sooner: "+d.UsefulWhy)
 	}

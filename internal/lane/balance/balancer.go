@@ -46,8 +46,10 @@ type Balancer struct {
 	cause     Cause                       // likewise
 	settledAt time.Duration               // when the members had it
 	moveTime  time.Duration               // between the two
+	steppedAt time.Duration               // of the last measurement
 	trialAt   time.Duration               // the earliest time for the next trial
 	recent    []time.Duration             // of the divisions for a backlog within the horizon, since the members last changed
+	check     check
 	use       Use
 }
 
@@ -61,6 +63,7 @@ const (
 	Isolated              // a member keeps only a slow key
 	Idle                  // a member is left without records by a search
 	Changed               // members or pieces have changed
+	Futile                // the last split has not shortened the delay
 )
 
 // Decision is a new division.
@@ -70,6 +73,7 @@ type Decision struct {
 	Cause  Cause
 	Worker keyrange.Worker // the member that Cause speaks of, if any
 	Gain   time.Duration   // the work that this member is spared
+	Undo   []*Log          // for Futile, in place of all else: the columns to merge, each by its first log
 }
 
 // State returns the present state.
@@ -97,10 +101,14 @@ func (b *Balancer) Step(in *Input) *Decision {
 	readings, due := readingsOf(in), false
 	for _, of := range in.Members {
 		m := b.members[of.Worker]
-		m.observe(in.Now, of, readings[of.Worker])
+		m.observe(in.Now, in.Now-b.steppedAt, of, readings[of.Worker])
 		m.starting = m.starting && !first // it has been at work before
 		m.review(in.Now, b.settledAt)
 		due = due || m.busy.rate() > 0 || m.starved(in.Now)
+	}
+	b.steppedAt = in.Now
+	if undo := b.continueCheck(in); undo != nil {
+		return undo
 	}
 	b.cool(in)
 	if !due {
@@ -262,5 +270,8 @@ func (b *Balancer) adopt(d *division, cause Cause, w keyrange.Worker) *Decision 
 	}
 	b.state, b.movedAt = Moving, d.Now
 	b.cause = cause
+	if cause == Backlog || cause == SlowKey {
+		b.beginCheck(d, d.holders[slices.IndexFunc(d.holders, func(h *holder) bool { return h.Worker == w })], out)
+	}
 	return out
 }

@@ -18,6 +18,7 @@ func play(t *testing.T, name string, seeds, partitions int, scenario func(t *tes
 			t.Run(fmt.Sprint(name, ",", h.name, ",", seed), func(t *testing.T) {
 				m := newModel(seed, partitions, h)
 				scenario(t, m)
+				require.Zero(t, m.undone, "no consumer buffers")
 			})
 		}
 	}

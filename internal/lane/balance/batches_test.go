@@ -26,7 +26,7 @@ func TestGrowingBatchesAreNoRate(t *testing.T) {
 			{Range: high, Owner: 2, Next: next[1:], Delay: now, ManyKeys: true},
 		}
 		require.Nil(t, b.Step(&Input{
-			Now: now, MaxOwners: 32, Members: []Member{{Worker: 1, CommittedAt: now}, {Worker: 2, CommittedAt: now}},
+			Now: now, MaxOwners: 32, Members: []Member{{Worker: 1, CommittedAt: now, Overhead: 3 * time.Second}, {Worker: 2, CommittedAt: now, Overhead: 3 * time.Second}},
 			Columns: []Column{{Logs: []*Log{&l}, Pieces: pieces, Splittable: true}},
 		}), now)
 	}
@@ -38,6 +38,7 @@ func TestMembersThatPayForEachLaneAreNotBehind(t *testing.T) {
 		for seed := range 8 {
 			t.Run(fmt.Sprint(rate, "/", seed), func(t *testing.T) {
 				m := newModel(seed, 1, habit{batchTime: 3 * time.Second, byLane: true})
+				m.overhead = m.batchTime
 				m.produce(0, rate, inTurn(seed, 64))
 				m.add(2, 0)
 				for range 2 + seed%4 {

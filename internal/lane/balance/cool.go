@@ -28,6 +28,12 @@ func (c *Column) heat(now time.Duration) {
 	}
 }
 
+func (c *Column) cool(now time.Duration) {
+	for _, l := range c.Logs {
+		l.hot, l.cooledAt = false, now
+	}
+}
+
 // cool ends the heat of the columns for which one member has been enough for a while.
 func (b *Balancer) cool(in *Input) {
 	anyHot := false
@@ -42,9 +48,7 @@ func (b *Balancer) cool(in *Input) {
 		case in.Now-c.Logs[hot].warmAt < max(c.Logs[hot].coolTime, minCoolTime):
 			anyHot = true
 		default:
-			for _, l := range c.Logs {
-				l.hot, l.cooledAt = false, in.Now
-			}
+			c.cool(in.Now)
 		}
 	}
 	if !anyHot && b.state == ByWork {
@@ -65,6 +69,6 @@ func (b *Balancer) warm(c *Column, now time.Duration) bool {
 	}
 	return risen && b.typical > 0 && arriving > coolShare*b.typical || slices.ContainsFunc(c.Pieces, func(p Piece) bool {
 		m := b.members[p.Owner]
-		return m != nil && p.Delay > LateAfter+2*m.batchTime()
+		return m != nil && !m.buffers() && p.Delay > LateAfter+2*m.batchTime()
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 // decide returns the division of a trial if it pays, or nil.
 func (b *Balancer) decide(d *division) *Decision {
-	if d.slowingTogether() || d.mayPayForBatches() {
+	if d.slowingTogether() || d.paysForBatches() || b.check.verdict != helpful && b.mayBuffer() {
 		return nil
 	}
 	for _, h := range d.holders {
@@ -56,6 +56,16 @@ func (d *division) slowingTogether() bool {
 	return 4*slowing > len(pool) && !slices.ContainsFunc(d.holders, func(h *holder) bool { return h.role.apart() })
 }
 
+// paysForBatches reports whether most members take long for a response of any size, as for a bulk insert. They have no rate: they do as
+// many records as a response holds, and each further lane may cost them another batch. A handler that takes seconds for each record has
+// such an overhead too, but does no more than one record in that time, however deep its backlog.
+func (d *division) paysForBatches() bool {
+	paying := d.where(func(h *holder) bool {
+		return h.Overhead >= OnTime && (h.depth() <= fewCommits || h.busy.span < maxWindow || h.rate*h.Overhead.Seconds() > 2)
+	})
+	return 2*len(paying) > len(d.where(func(h *holder) bool { return h.pending > 0 }))
+}
+
 func (d *division) rearrange() {
 	pool := d.sharing()
 	d.deal(pool)
@@ -91,11 +101,19 @@ func (b *Balancer) relieve(d *division) (relieved *holder) {
 	best := payoff * cost * b.doubt(d)
 	for _, h := range late {
 		after := max(h.time(), longest)
-		if gain := h.before - after; gain > best && (spare || after < urgent*h.before) {
+		if gain := h.before - after; gain > best && (spare || after < urgent*h.before || d.hasGiant(h, longest)) {
 			best, relieved = gain, h
 		}
 	}
 	return relieved
+}
+
+// hasGiant reports whether a holder has a key that alone takes longer than a time. If the others need no more, that key ends the backlog,
+// and each record beside it delays the end.
+func (d *division) hasGiant(h *holder, seconds float64) bool {
+	return slices.ContainsFunc(h.items, func(it *item) bool {
+		return it.load*d.Columns[it.column].heaviest(&it.Piece, d.Now, d.horizon) > seconds*h.speed
+	})
 }
 
 // doubt returns the factor by which a gain must be greater because recent divisions have not ended the backlog: rates that keep changing
@@ -125,11 +143,15 @@ func (d *division) drain(h *holder) float64 {
 // cost returns the time that a rebalance takes from a member. For about half of a move the members still work, unaware of it. A move that
 // has waited for long polls says nothing once they are short.
 func (b *Balancer) cost() time.Duration {
-	var poll time.Duration
+	return max(minCost, min(b.moveTime/2, 2*b.LongestPoll(), maxCost))
+}
+
+// LongestPoll returns the longest time that a member with a backlog has lately taken from one commit to the next.
+func (b *Balancer) LongestPoll() (poll time.Duration) {
 	for _, m := range b.members { // the order is not seen
 		if m.busy.span > 0 {
 			poll = max(poll, m.lastSpan)
 		}
 	}
-	return max(minCost, min(b.moveTime/2, 2*poll, maxCost))
+	return poll
 }

@@ -30,6 +30,10 @@ type Member struct {
 	Patience time.Duration
 	// Unknown says that the lookups of its pieces have failed.
 	Unknown bool
+	// Absent says that it has not taken pieces which it was to get, and has not polled since.
+	Absent bool
+	// Overhead is the time that it takes for a response of any size, as its gateway has measured it; 0: none is known.
+	Overhead time.Duration
 }
 
 // Column is a partition, or the partitions of one number in joined topics, which have the same cut and the same owners.

@@ -3,6 +3,8 @@ package balance
 import (
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 const (
@@ -129,6 +131,17 @@ func (l *Log) Behind() bool { return l.behind }
 // Deep reports whether the lag at the present committed offset has been so large that silence alone would make it a backlog. It may be
 // an open transaction instead.
 func (l *Log) Deep() bool { return l.deep }
+
+// Grain returns how evenly a present lag is worth dividing. One of a few commits may be records in the members' buffers.
+func (l *Log) Grain(lag int64) lane.Grain {
+	switch {
+	case lag < minLag || float64(lag) <= fewCommits*l.step.records:
+		return lane.Coarse
+	case lag < silentLag:
+		return lane.Even
+	}
+	return lane.Fine
+}
 
 // Hot reports whether a [Balancer] has divided the partition by its work, and it has not cooled since.
 func (l *Log) Hot() bool { return l.hot }

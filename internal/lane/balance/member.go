@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -54,12 +55,20 @@ func (w *window) rate() float64 {
 type cursor struct {
 	place
 	next int64
+	head int64 // the first unprocessed record that was seen since the member's last commit; -1: none
+	late bool  // its delay exceeds OnTime
+	// depth is the offsets that the piece's own last commit has left, as a multiple of those that it has covered; 0 if it was on time. The
+	// member's commits of other pieces say nothing: a sink may commit each piece when that has filled a file.
+	depth float64
+	// skipped says that the member has committed other pieces while this one was late. buffered counts the piece's successive commits that
+	// have followed such a wait, and left no backlog.
+	skipped  bool
+	buffered int
 }
 
 // member is the measurement of one member.
 type member struct {
 	search
-	batching
 
 	// As of its last commit with progress, or of its last assignment:
 	cursors []cursor
@@ -70,15 +79,16 @@ type member struct {
 	// observed says that at is the time of a commit.
 	observed bool
 
-	busy     window        // since it has had a backlog without a pause, with its present pieces
-	easy     window        // since it has had none
-	rate     float64       // records a second when it was last busy; 0: not known
-	ratedAt  time.Duration // when that was
-	gap      time.Duration // the shortest recent time between two commits; 0: not known
-	lastSpan time.Duration // the last such time with a backlog
-	prompt   int           // successive commits, up to promptCommits, where it stays
-	workedAt time.Duration // when it last had a record
-	waiting  time.Duration // since when it has had records without progress; 0: it has none
+	busy     window         // since it has had a backlog without a pause, with its present pieces
+	easy     window         // since it has had none
+	rate     float64        // records a second when it was last busy; 0: not known
+	ratedAt  time.Duration  // when that was
+	gap      time.Duration  // the shortest recent time between two commits; 0: not known
+	lastSpan time.Duration  // the last such time with a backlog
+	prompt   int            // successive commits, up to promptCommits, where it stays
+	workedAt time.Duration  // when it last had a record
+	pending  bool           // it had one at the last step
+	clock    progress.Clock // of all its pieces together
 }
 
 // reading is the state of a member's pieces in one input.
@@ -103,8 +113,11 @@ func readingsOf(in *Input) map[keyrange.Worker]reading {
 			r := readings[p.Owner]
 			r.delay = max(r.delay, p.Delay)
 			for i, l := range c.Logs {
-				r.cursors = append(r.cursors, cursor{place{l, p.Range}, p.Next[i]})
-				r.pending = r.pending || p.Next[i] < l.End()
+				at := cursor{place: place{l, p.Range}, next: p.Next[i], head: -1, late: p.Delay > OnTime}
+				if at.next < l.End() {
+					at.head, r.pending = at.next, true
+				}
+				r.cursors = append(r.cursors, at)
 			}
 			readings[p.Owner] = r
 		}
@@ -117,11 +130,12 @@ func (m *member) restart(now time.Duration, r reading) {
 	m.cursors, m.delay = r.cursors, r.delay
 	m.at, m.workedAt = now, now
 	m.starting, m.observed = true, false
-	m.busy, m.waiting = window{}, 0
+	m.busy, m.clock = window{}, progress.Clock{}
+	m.pending = false
 }
 
 // observe measures from commit to commit, so that the result does not depend on the commit interval.
-func (m *member) observe(now time.Duration, of Member, r reading) {
+func (m *member) observe(now, elapsed time.Duration, of Member, r reading) {
 	if !slices.EqualFunc(m.cursors, r.cursors, func(a, b cursor) bool { return a.place == b.place }) {
 		m.restart(now, r)
 		return
@@ -133,19 +147,22 @@ func (m *member) observe(now time.Duration, of Member, r reading) {
 	for i, c := range m.cursors {
 		done += c.log.Profile.Count(c.r, c.next, r.cursors[i].next)
 	}
-	if of.CommittedAt > m.at && done > 0 {
-		m.noteBatch(of.CommittedAt, done, r)
+	moved := of.CommittedAt > m.at && done > 0
+	if moved {
 		m.commit(of.CommittedAt, done, r)
 	}
+	m.clock.Tick(elapsed, progress.Look{Moved: moved || !r.pending, Owed: m.pending})
+	m.pending = r.pending
+	for i, c := range r.cursors {
+		if m.cursors[i].head < 0 || c.head < 0 {
+			m.cursors[i].head, m.cursors[i].depth = c.head, 0
+		}
+	}
 	if !r.pending {
-		m.busy = window{}
-		m.delay, m.waiting = 0, 0
+		m.busy, m.delay = window{}, 0
 		return
 	}
 	m.workedAt = now
-	if m.waiting == 0 {
-		m.waiting = now
-	}
 	if m.rate == 0 && !m.starting && !m.observed {
 		m.guessRate(now)
 	}
@@ -153,8 +170,9 @@ func (m *member) observe(now time.Duration, of Member, r reading) {
 
 // guessRate rates a member by its last commit of a whole partition, from before the balancer knew it.
 func (m *member) guessRate(now time.Duration) {
-	for _, c := range m.cursors {
+	for i, c := range m.cursors {
 		if w, ok := c.log.longPoll(now); ok && c.r == keyrange.Whole() {
+			m.cursors[i].depth = float64(c.log.stepLag) / w.records
 			m.busy, m.lastSpan = w, w.span
 			m.rate, m.ratedAt = w.rate(), now
 		}
@@ -184,8 +202,21 @@ func (m *member) commit(at time.Duration, done float64, r reading) {
 	if m.observed {
 		m.noteHabit(span, r.delay <= OnTime && done >= promptRate*span.Seconds())
 	}
+	for i, was := range m.cursors {
+		switch c := &r.cursors[i]; {
+		case was.head < 0 || c.next <= was.head:
+			c.depth, c.buffered = was.depth, was.buffered
+			c.skipped = c.late
+			continue
+		case c.late:
+			c.depth = float64(c.log.End()-c.next) / float64(max(1, c.next-was.next))
+		}
+		if c := &r.cursors[i]; was.skipped && c.depth <= 1 {
+			c.buffered = was.buffered + 1
+		}
+	}
 	m.cursors, m.delay = r.cursors, r.delay
-	m.at, m.waiting = at, 0
+	m.at = at
 	m.starting, m.observed = false, true
 }
 
@@ -212,26 +243,34 @@ func (m *member) batchTime() time.Duration {
 	return gap
 }
 
+// depth returns the deepest backlog among the member's pieces, in commits.
+func (m *member) depth() (most float64) {
+	for _, c := range m.cursors {
+		most = max(most, c.depth)
+	}
+	return most
+}
+
 // behind reports whether the member has a backlog of pending records, and has shown its rate on it.
 func (m *member) behind(pending float64) bool {
 	rate, usual := m.busy.rate(), LateAfter+2*m.batchTime()
-	return rate > 0 && pending >= minLag && (m.delay > usual || pending/rate > 2*(usual+m.gap).Seconds())
+	return rate > 0 && pending >= minLag && m.depth() > 1 && (m.delay > usual || pending/rate > 2*(usual+m.gap).Seconds())
 }
 
 // onTime reports whether the member is known to keep up with its present pieces.
 func (m *member) onTime() bool {
-	return m.delay <= OnTime+2*m.batchTime() && (m.observed || m.waiting == 0)
+	return m.delay <= OnTime+2*m.batchTime() && (m.observed || !m.pending)
 }
 
 // stalled reports whether the member hangs. It could neither give pieces back nor use further ones.
-func (m *member) stalled(now time.Duration) bool {
-	return m.waiting > 0 && now-m.waiting > max(stallAfter, 3*m.gap)
-}
+func (m *member) stalled() bool { return m.clock.Waited > max(stallAfter, 3*m.gap) }
 
 // rated reports whether the member has a rate that it has not outdone since.
 func (m *member) rated() bool { return m.rate > 0 && m.easy.rate() <= 1.25*m.rate }
 
 // assumedRate returns the rate by which a member gets its share. Differences from the typical rate count only beyond the noise.
+// A higher rate from before its present pieces does not count at all: the others' first rates cover their start, and it would get the
+// shares of several.
 func (m *member) assumedRate(now time.Duration, typical float64) float64 {
 	if !m.rated() {
 		return typical
@@ -240,7 +279,7 @@ func (m *member) assumedRate(now time.Duration, typical float64) float64 {
 	if lives := min((now-m.ratedAt)/rateLife, 3); m.busy.span == 0 && rate < typical && lives > 0 {
 		rate = min(typical, max(rate, typical/8)*float64(int(1)<<lives))
 	}
-	if rate < noise*typical && typical < noise*rate {
+	if (rate < noise*typical || m.busy.span == 0) && typical < noise*rate {
 		return typical
 	}
 	return rate

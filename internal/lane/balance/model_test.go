@@ -27,6 +27,8 @@ type habit struct {
 	unpaced   bool          // a poll of lanes has 500 records too
 	batchTime time.Duration // of each poll
 	byLane    bool          // it pays batchTime for each lane of a response, and commits in between
+	// It commits a lane in files of so many records, and only once so many further ones are full.
+	file, uploading int
 }
 
 var habits = []habit{{name: "commits each poll"}, {name: "commits every 5 s", interval: 5 * time.Second}}
@@ -42,6 +44,8 @@ type model struct {
 	feed       func() // each tick
 	slowSlot   uint32 // its records take two seconds
 	divisions  int
+	undone     int           // the model merges nothing
+	overhead   time.Duration // as the gateways report it
 	pending    int
 	punctual   int // records that were processed within LateAfter
 }
@@ -59,6 +63,7 @@ type holding struct {
 	of              *partition
 	next, committed int64
 	from            time.Duration // its owner has records from then on
+	buffered        []int64       // the offset after each record that is not committed, with habit.file
 }
 
 type consumer struct {
@@ -128,7 +133,7 @@ func (m *model) add(n int, cost time.Duration) {
 		m.assign(d.Pieces)
 		return
 	}
-	var in lane.Input
+	in := lane.Input{Grain: lane.Even}
 	for _, c := range m.consumers {
 		in.Members = append(in.Members, lane.Member{Worker: c.worker})
 	}
@@ -194,7 +199,10 @@ func (m *model) poll(c *consumer) {
 				continue
 			}
 			held = append(held, h)
-			if commits && h.next > h.committed {
+			if m.file > 0 && len(h.buffered) >= m.file*(1+m.uploading) {
+				h.committed, c.committedAt = h.buffered[m.file-1], m.now
+				h.buffered = h.buffered[m.file:]
+			} else if m.file == 0 && commits && h.next > h.committed {
 				h.committed, c.committedAt = h.next, m.now
 			}
 		}
@@ -213,6 +221,9 @@ func (m *model) poll(c *consumer) {
 			continue
 		}
 		h.next = at + 1
+		if m.file > 0 {
+			h.buffered = append(h.buffered, h.next)
+		}
 		took += c.cost
 		if h.of.records[at].Slot == m.slowSlot {
 			took += 2 * time.Second
@@ -267,7 +278,7 @@ func (p *partition) sample(from int64) *Profile {
 func (m *model) input() *Input {
 	in := &Input{Now: m.now, MaxOwners: 32}
 	for _, c := range m.consumers {
-		in.Members = append(in.Members, Member{Worker: c.worker, CommittedAt: c.committedAt})
+		in.Members = append(in.Members, Member{Worker: c.worker, CommittedAt: c.committedAt, Overhead: m.overhead})
 	}
 	for _, p := range m.partitions {
 		end := int64(len(p.records))
@@ -310,7 +321,9 @@ func (m *model) run(d time.Duration) {
 		if slices.ContainsFunc(m.partitions, (*partition).moving) {
 			continue
 		}
-		if d := m.Step(in); d != nil {
+		if d := m.Step(in); d != nil && d.Cause == Futile {
+			m.undone++
+		} else if d != nil {
 			m.divisions++
 			m.assign(d.Pieces)
 		}

@@ -15,6 +15,8 @@ const (
 	recentSegments = 2
 	// minRepeats is how often a slot must occur in a sample for its key to count as heavy.
 	minRepeats = 3
+	// heavyShare is half of a member's share among as many as may share a partition by default.
+	heavyShare = 1.0 / 64
 )
 
 // Record is a record that was read from a log.
@@ -30,6 +32,7 @@ type Profile struct {
 	segments []segment // not empty; adjacent, the newest first
 	// trust is the part of the sample's unevenness that chance does not explain, from 0 to 1.
 	trust float64
+	heavy []uint32 // the slots that have heavyShare of some segment; ascending
 }
 
 // segment is a span of offsets in which the keys are taken to be well mixed.
@@ -59,9 +62,16 @@ func NewProfile(records []Record, end int64) *Profile {
 			s.from = r.Offset
 		}
 		s.slots = quantiles(slots)
+		for i, run := 0, max(minRepeats, int(heavyShare*float64(len(s.slots)))); i+run <= len(s.slots); i++ {
+			if s.slots[i] == s.slots[i+run-1] {
+				p.heavy = append(p.heavy, s.slots[i])
+			}
+		}
 		p.segments = append(p.segments, s)
 		end = s.from
 	}
+	slices.Sort(p.heavy)
+	p.heavy = slices.Clone(slices.Compact(p.heavy))
 	p.trust = trustIn(records, total)
 	return p
 }
@@ -95,13 +105,14 @@ func trustIn(sample []Record, total float64) float64 {
 
 func evenShare(r keyrange.Range) float64 { return float64(r.Size()) / (1 << 32) }
 
-func (s *segment) within(r keyrange.Range) []uint32 {
-	lo, _ := slices.BinarySearch(s.slots, r.Lo)
+// within returns those of some ascending slots that lie in a range.
+func within(slots []uint32, r keyrange.Range) []uint32 {
+	lo, _ := slices.BinarySearch(slots, r.Lo)
 	if r.Hi == keyrange.Whole().Hi {
-		return s.slots[lo:]
+		return slots[lo:]
 	}
-	hi, _ := slices.BinarySearch(s.slots, r.Hi+1)
-	return s.slots[lo:hi]
+	hi, _ := slices.BinarySearch(slots, r.Hi+1)
+	return slots[lo:hi]
 }
 
 // each yields the segments that describe the offsets from from up to to, and the records that each stands for there.
@@ -131,7 +142,7 @@ func (p *Profile) Count(r keyrange.Range, from, to int64) (n float64) {
 		return float64(max(0, to-from)) * evenShare(r)
 	}
 	p.each(from, to, func(s *segment, records float64) {
-		n += records * (p.trust*float64(len(s.within(r)))/float64(len(s.slots)) + (1-p.trust)*evenShare(r))
+		n += records * (p.trust*float64(len(within(s.slots, r)))/float64(len(s.slots)) + (1-p.trust)*evenShare(r))
 	})
 	return n
 }
@@ -143,13 +154,13 @@ func (p *Profile) heaviest(r keyrange.Range, from, to int64) float64 {
 	}
 	var candidates []uint32
 	p.each(from, to, func(s *segment, _ float64) {
-		if slots := s.within(r); len(slots) > 0 {
+		if slots := within(s.slots, r); len(slots) > 0 {
 			candidates = append(candidates, mode(slots))
 		}
 	})
 	sampled := func(r keyrange.Range) (n float64, repeats int) {
 		p.each(from, to, func(s *segment, records float64) {
-			found := len(s.within(r))
+			found := len(within(s.slots, r))
 			n += records * float64(found) / float64(len(s.slots))
 			repeats += found
 		})

@@ -37,7 +37,6 @@ func TestABacklogInALargeGroupMovesLittleElse(t *testing.T) {
 			require.LessOrEqual(t, len(p.target), 96)
 		}
 		m.run(110 * time.Second)
-		m.run(batchRounds * m.interval) // so few records in a commit might be a batch
 		require.Less(t, m.pending, 100, "32 members need 113 s")
 	})
 }

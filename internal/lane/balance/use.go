@@ -27,6 +27,64 @@ type Use struct {
 	// Log and Range name the piece that takes longest however many members there are.
 	Log   *Log
 	Range keyrange.Range
+	Parts *Parts // nil: not known
+}
+
+// Parts is a backlog in parts that only so many members can share: each heavy key, each piece that may not be halved, and the rest of each
+// column.
+type Parts struct {
+	Others int // members that read other topics
+	parts  []part
+	total  float64
+}
+
+type part struct{ records, members float64 }
+
+// Limit returns how many members the parts can keep busy, if the whole backlog is enough for so many. So a giant key gets one member, and
+// does not keep the other keys from getting theirs.
+func (p *Parts) Limit(members float64) int {
+	sum := 0.0
+	for _, part := range p.parts {
+		sum += min(part.members, members*part.records/p.total)
+	}
+	return p.Others + int(math.Ceil(sum-0.05))
+}
+
+// parts returns the parts of the pending records; nil if there are none.
+func (d *division) parts() *Parts {
+	out := &Parts{parts: slices.Repeat([]part{{members: float64(d.MaxOwners)}}, len(d.Columns))}
+	for _, h := range d.holders {
+		for _, it := range h.items {
+			c := &d.Columns[it.column]
+			pending, _ := c.records(&it.Piece, d.Now, 0)
+			out.total += pending
+			if c.Limited || it.KeepCut || h.fragile() || h.role == isolated {
+				out.parts = append(out.parts, part{pending, 1})
+				continue
+			}
+			for _, slot := range c.heavyIn(it.Range) {
+				key, _ := c.records(&Piece{Range: keyrange.Range{Lo: slot, Hi: slot}, Next: it.Next}, d.Now, 0)
+				out.parts = append(out.parts, part{key, 1})
+				pending -= key
+			}
+			out.parts[it.column].records += pending
+		}
+	}
+	if out.total == 0 {
+		return nil
+	}
+	return out
+}
+
+// heavyIn returns the slots of the heavy keys in a range.
+func (c *Column) heavyIn(r keyrange.Range) (slots []uint32) {
+	for _, l := range c.Logs {
+		if l.Profile != nil {
+			slots = append(slots, within(l.Profile.heavy, r)...)
+		}
+	}
+	slices.Sort(slots)
+	return slices.Compact(slots)
 }
 
 // Use returns the result of the last trial.
@@ -77,6 +135,7 @@ func (d *division) use() (u Use) {
 		if u.Limit == Owners {
 			largest *= float64(d.MaxOwners)
 		}
+		u.Parts = d.parts()
 		u.Percent = int(math.Round(100 * largest / total))
 		return u
 	case slow.Members > 0:

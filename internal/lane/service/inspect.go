@@ -60,7 +60,7 @@ func (svc *Service) Inspect(ctx context.Context, asked time.Time, all []event.In
 		someGone := len(replies)+len(gone) < daemons || gone.mayHaveServed(h.Age+time.Since(asked))
 		h.Reading = event.Reading{
 			GrantedAt: h.GrantedAt, Idle: r.Idle, Fetched: r.Fetched, Last: r.Last, First: r.First, FirstKnown: r.FirstKnown && (!someGone || r.AtChosen),
-			Served: r.Served, Closed: r.Closed, Rewound: r.Rewound, Uncommitted: r.Uncommitted, DaemonGone: len(gone) > 0,
+			Served: r.Served, Overhead: r.Overhead, Closed: r.Closed, Rewound: r.Rewound, Uncommitted: r.Uncommitted, DaemonGone: len(gone) > 0,
 		}
 		h.Lowest, h.LowestKnown = r.Lowest, r.LowestKnown && !someGone
 		h.UnknownLibrary = r.UnknownLibrary

@@ -88,7 +88,7 @@ func (m *model) lanes(consumers int) float64 {
 		return m.plain(consumers)
 	}
 	counts := make([]int, m.partitions) // of splits
-	in := lane.Input{MaySplit: func(column int, _ keyrange.Range) bool {
+	in := lane.Input{Grain: lane.Even, MaySplit: func(column int, _ keyrange.Range) bool {
 		counts[column]++
 		return counts[column] < m.config.MaxRanges
 	}}

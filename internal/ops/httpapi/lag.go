@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/lane/balance"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -40,10 +41,12 @@ type GroupLag struct {
 	Topic string `json:"topic,omitempty"` // absent: all of the group's topics
 	RecordLag
 	laneconfig.Use // of the whole group
-	// WantedConsumers is the lag divided by the parameter per_consumer, rounded up, and at most UsefulConsumers or 2. nil without that
+	// WantedConsumers is the lag divided by the parameter per_consumer, rounded up, as far as that many can share it; nil without that
 	// parameter.
 	WantedConsumers *int64    `json:"wanted_consumers,omitempty"`
 	MeasuredAt      time.Time `json:"measured_at"`
+
+	Parts *balance.Parts `json:"-"` // of the whole group's backlog; nil: not measured
 }
 
 // measuredConsumers is the least size of a group whose backlog is measured. Scaled below it, a group would forget its limit and grow again.
@@ -89,13 +92,22 @@ func (h *handlers) groupLag(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err == nil && perConsumer > 0 {
-		wanted := (*lag.LagRecords + perConsumer - 1) / perConsumer
-		if lag.UsefulConsumers > 0 {
-			wanted = min(wanted, int64(max(lag.UsefulConsumers, measuredConsumers)))
-		}
-		lag.WantedConsumers = &wanted
+		lag.WantedConsumers = new(lag.wanted(perConsumer))
 	}
 	h.respond(w, r, lag, err)
+}
+
+// wanted returns the consumers for a known lag. UsefulConsumers alone would be too few beside a giant key: more consumers do not bring the
+// last record sooner, but they let all other keys catch up.
+func (l *GroupLag) wanted(perConsumer int64) int64 {
+	wanted, limit := (*l.LagRecords+perConsumer-1)/perConsumer, l.UsefulConsumers
+	if limit == 0 {
+		return wanted
+	}
+	if l.Parts != nil {
+		limit = max(limit, l.Parts.Limit(float64(*l.LagRecords)/float64(perConsumer)))
+	}
+	return min(wanted, int64(max(limit, measuredConsumers)))
 }
 
 func lagQuery(r *http.Request) (topic string, perConsumer int64, err error) {

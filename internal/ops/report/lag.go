@@ -73,7 +73,7 @@ func (rep *Reporter) GroupLag(ctx context.Context, group, topic string) (httpapi
 		return httpapi.GroupLag{}, unavailable(err)
 	}
 	return httpapi.GroupLag{
-		Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, MeasuredAt: g.Time.UTC(),
+		Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, Parts: checked.Lanes.Parts, MeasuredAt: g.Time.UTC(),
 	}, nil
 }
 
