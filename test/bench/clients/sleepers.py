@@ -24,6 +24,8 @@ def consume(group: str, bootstrap: str, member: str, cost_ms: str) -> None:
             raise KafkaException(record.error())
         micros = record.value()[INDEX_DIGITS : INDEX_DIGITS + COST_DIGITS]
         begin = time.monotonic_ns()
+        if b"--" in record.key():  # the key "key--150" takes 150 s
+            time.sleep(int(record.key().partition(b"--")[2]))
         time.sleep(int(micros) / 1e6 if micros.isdigit() else int(cost_ms) / 1000)
         end = time.monotonic_ns()
         index = int(record.value()[:INDEX_DIGITS])
