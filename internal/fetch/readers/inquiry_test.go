@@ -222,7 +222,7 @@ func TestAccessIsCheckedOnlyWhileAskedFor(t *testing.T) {
 
 func TestTheLargestRepliesFitIntoAMessage(t *testing.T) {
 	mark, access := Mark{math.MaxInt64, math.MaxInt64}, Access{}
-	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, math.MaxInt64, mark, true, true, true, true}}, maxRuns), Covered: math.MaxInt64}
+	trace := Trace{Runs: slices.Repeat([]Run{{math.MaxUint64, 17, true, mark, mark, mark, math.MaxInt64, mark, math.MaxInt64, true, true, true, true}}, maxRuns), Covered: math.MaxInt64}
 	trace.Users = slices.Repeat([]User{{math.MaxInt64, true}}, 2*maxUsers)
 	for i := range uint64(maxVerdicts) {
 		access[math.MaxUint64-i] = false
