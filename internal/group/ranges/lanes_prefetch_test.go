@@ -27,8 +27,8 @@ func TestAMemberThatOnlyPrefetchesFurtherLanesCatchesUpAndFallsBack(t *testing.T
 		t.Run(name, func(t *testing.T) {
 			w := newWatchdogWorld(t, "g", application{})
 			w.cooperative = cooperative
+			w.end = -1 // with the default, each commit shows a backlog
 			w.split()
-			w.end = -1
 			readOneAtATime(w.consumers[0])
 			fetchesOnce(w.consumers[0])
 			w.leaveBacklogToOne()
@@ -47,8 +47,8 @@ func TestALaneThatIsPausedForARetryCostsNoLanes(t *testing.T) {
 	}{"after a commit": {5 * time.Second, 2}, "at its first record": {0, 25}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWatchdogWorld(t, "g", application{})
+			w.end = -1 // with the default, each commit shows a backlog
 			w.split()
-			w.end = -1
 			w.setMode(lane.NoMerge)
 			c, paused := w.consumers[0], slices.Max(slices.Collect(maps.Keys(w.consumers[1].positions)))
 			w.leaveBacklogToOne()
