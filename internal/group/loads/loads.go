@@ -140,8 +140,9 @@ func NoticeDivision(g *kind.Group, d *balance.Decision, memberID string) {
 		n.Kind, n.Reason = event.LanesHalved, "it has a slow key, and keeps a part of the lanes that may have it"
 	case balance.Isolated:
 		n.Kind, n.Reason = event.LanesHalved, "it keeps only the lane of a slow key, which cannot be halved further"
-	default:
+	case balance.Idle:
 		n.Reason = "it has hardly any records, and gets a share again"
+	case balance.Changed, balance.Futile: // their callers log them, or nothing
 	}
 	g.Leader.Notice(n)
 }
