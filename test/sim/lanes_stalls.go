@@ -56,7 +56,8 @@ func (l *laneWorld) reading(group string, of meaning) event.Reading {
 
 // fellBack judges a fall-back.
 func (l *laneWorld) fellBack(n event.Notice) {
-	if s := &l.w.ep.Setting.Lanes; s.NoFetches == 0 && !s.NoCommits && !s.NeverCommits && !l.suspicious && l.w.now > l.faultsEnd {
+	sought := l.suspicious || n.Group != groupName && l.neighbourSought
+	if s := &l.w.ep.Setting.Lanes; s.NoFetches == 0 && !s.NoCommits && !s.NeverCommits && !sought && l.w.now > l.faultsEnd {
 		l.w.fail("false fall-back: %s", n.Reason)
 	}
 	l.w.stats.add(FellBack)

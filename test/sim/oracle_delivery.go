@@ -23,12 +23,14 @@ import (
 
 // deliveries is what the oracle knows of the applications of the judged group.
 type deliveries struct {
-	judged     bool   // the episode has no workers, truncations or resets, which have rules of their own
-	suspicious bool   // a member has sought forward or to an offset of its own, so the group may get a finding
-	accused    bool   // it has got one
-	consent    bool   // a sink may rightly get lanes, so its rows are not judged
-	sinkPassed bool   // its stored offset was the chosen one of a challenge
-	sinkLane   string // describes its first lane otherwise
+	judged     bool // the episode has no workers, truncations or resets, which have rules of their own
+	suspicious bool // a member has sought forward or to an offset of its own, so the group may get a finding
+	// neighbourSought says the same of the other group.
+	neighbourSought bool
+	accused         bool   // it has got one
+	consent         bool   // a sink may rightly get lanes, so its rows are not judged
+	sinkPassed      bool   // its stored offset was the chosen one of a challenge
+	sinkLane        string // describes its first lane otherwise
 }
 
 // delivered notes the records of a response.
@@ -76,6 +78,7 @@ func (r *record) due() bool { return !r.delivered && !r.waived && !r.named }
 // soughtForward takes a seek from the present position. On a lane it gives up only what has been delivered.
 func (l *laneWorld) soughtForward(h *numbered, to int64) {
 	if !h.of.judged() {
+		l.neighbourSought = true
 		return
 	}
 	l.suspicious = true
