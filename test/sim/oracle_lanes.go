@@ -179,7 +179,7 @@ func (l *laneWorld) checkAssigned(h *numbered) {
 		for _, o := range other.held {
 			learns := other == m && o.mayBeGivenUp()
 			if other != m && h.means.isLane() && o.means.overlaps(h.means) && !o.means.isLane() {
-				o.straggles = o.straggles || l.tables.ByID(o.topic.id).Challenges(other.client, o.number, o.next)
+				o.straggles = o.straggles || l.tables.ByID(o.topic.id).Withholds(other.client, o.number, o.next, w.time().UnixMilli())
 			}
 			if o.means.overlaps(h.means) && !o.outOfStep() && !learns && (!o.straggles || !h.means.isLane()) {
 				w.fail("two owners: %s is assigned %s as number %d while %s holds %s as number %d", m, h.means, h.number, other, o.means, o.number)
