@@ -161,13 +161,13 @@ func (pl *Planner) reclaim(ts *topicSet) bool {
 	var absent []*Member
 	pl.eachUntaken(ts, func(p *lane.Piece, mb *Member, granted bool) {
 		p.Owner = 0
-		mb.offer.lapsedAt, mb.offer.unpolled = pl.leader.Now, mb.offer.unpolled || granted
+		mb.offer.unpolled = mb.offer.unpolled || granted
 		if !slices.Contains(absent, mb) {
 			absent = append(absent, mb)
 		}
 	})
 	for _, mb := range absent {
-		mb.offer.pieces = nil
+		mb.offer.lapsedAt, mb.offer.pieces = pl.leader.Now, nil // only now, or its further pieces would have to wait
 		pl.leader.Notice(event.Notice{
 			Kind: event.WorkDivided, Group: pl.group.Name, Generation: pl.group.Generation, Member: mb.ID,
 			Reason: "it has not taken the lanes that it was to get, which go to members that poll",
