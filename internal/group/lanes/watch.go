@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
@@ -237,6 +238,9 @@ func (ws *Watcher) advanceLanes(key layout.Key, pi *image.PartitionImage, w *wat
 			continue
 		}
 		ws.host.QueueChange(layout.AdvanceOf(key, &b.RangeBacklog, to))
+		if exact {
+			ws.lanes.Marks.Of(ws.group.Name, kind.PlaceOf(pi, r)).AdvancedTo(to.Offset)
+		}
 		a, continues := w.advanced[r]
 		if !continues || b.From < a.origin || b.From > a.to.Offset {
 			a.origin = b.From

@@ -143,6 +143,18 @@ func TestTheAllowanceIsOneOffsetAfterTheStoredOne(t *testing.T) {
 	require.False(t, w.admits(502))
 }
 
+func TestTheAllowancePassesNoRecordToWhichTheLaneWasAdvanced(t *testing.T) {
+	w := newWorld(t)
+	w.terms.ResumesAfter, w.terms.Stored = true, 520
+	w.Of("g", place).AdvancedTo(520)
+	require.False(t, w.admits(521))
+	w.grant("g", "next", reader.Client)
+	require.False(t, w.admits(521))
+
+	w.terms.Stored = 530
+	require.True(t, w.admits(531), "a member has committed that offset")
+}
+
 func TestTheAllowanceIsForTheFirstFetchOfAGrant(t *testing.T) {
 	w := newWorld(t)
 	w.terms.ResumesAfter = true

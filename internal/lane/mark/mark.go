@@ -80,6 +80,9 @@ type Mark struct {
 	// early has the runs of an inherited mark that have overtaken the [Recalled] ones before them.
 	early spans
 
+	// recordEnd is the offset after the record to which the daemon has last advanced the lane; 0: none.
+	recordEnd int64
+
 	refused   int64 // the highest offset that was refused
 	announced bool  // see [Mark.Lost]
 	offer     offer
@@ -141,7 +144,7 @@ func (m *Mark) follow(g *Grant, t func() Terms, now time.Duration) {
 // begin makes it the mark of a member that starts at the stored offset.
 func (m *Mark) begin(member string, t Terms, now time.Duration) {
 	old := *m
-	*m = Mark{group: old.group, place: old.place, seen: old.seen, member: member, gotAt: now, since: now, to: t.Stored}
+	*m = Mark{group: old.group, place: old.place, seen: old.seen, member: member, gotAt: now, since: now, to: t.Stored, recordEnd: old.recordEnd}
 	m.former = max(old.former, old.to)
 	if old.standing != sound {
 		m.former = math.MaxInt64
@@ -226,9 +229,17 @@ func (m *Mark) take(r *Run, t Terms, shared bool) {
 	}
 }
 
+// AdvancedTo says that the daemon moves the lane's stored offset to a record that nobody has processed. A member that began one offset
+// later would skip it, whatever its habit. m may be nil.
+func (m *Mark) AdvancedTo(record int64) {
+	if m != nil {
+		m.recordEnd = record + 1
+	}
+}
+
 // mayBegin reports whether the first fetch of a grant may be at an offset above the mark.
 func (m *Mark) mayBegin(offset int64, t Terms) bool {
-	return t.ResumesAfter && m.unbegun && offset == t.Stored+1 || offset <= m.offer.upTo
+	return t.ResumesAfter && m.unbegun && offset == t.Stored+1 && offset != m.recordEnd || offset <= m.offer.upTo
 }
 
 // admits reports whether the member may fetch at an offset, and raises the mark to it.
