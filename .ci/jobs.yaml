@@ -445,8 +445,8 @@ targets:
     jobs: [{name: page-dev, tier: full, with: PAGE=quick, tools: [chromium, node, npm]}, {tier: full}]
 
   # Speed. Only counts are in a job.
-  - name: bench ## kafka: the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows; TRACE=DIR keeps logs and timelines; ACLS=1: the broker has an authorizer)
-    run: go run ./test/bench -out bench.txt ${ACLS:+-acls} ${ROWS:+-only "^($ROWS)\$"} ${TRACE:+-trace "$TRACE"}
+  - name: bench ## kafka: the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows; TRACE=DIR keeps logs and timelines; ACLS=1: the broker has an authorizer; SEED draws the rows of lane-random)
+    run: go run ./test/bench -out bench.txt -seed "$SEED" ${ACLS:+-acls} ${ROWS:+-only "^($ROWS)\$"} ${TRACE:+-trace "$TRACE"}
   - name: bench-conditions ## kafka: views at scale, judged by counts: bytes read from Kafka, connections to the broker, peak memory (a short form of make bench ROWS=views)
     tools: *kafka
     run: go run ./test/bench -shrink 4 -only '^view-conditions$'

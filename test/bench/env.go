@@ -24,6 +24,7 @@ import (
 type options struct {
 	quick  bool
 	shrink int    // divides the topics, caches and durations of the rows of views
+	seed   uint64 // draws the workloads of lane-random
 	trace  string // the directory for logs and timelines; "": none are kept
 	binary string // of the daemon; "": it is built from the source
 	// baseline is the binary with which lane-commits compares; "": the same one, with --force.

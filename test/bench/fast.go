@@ -13,13 +13,11 @@ import (
 	"github.com/coordinatord/coordinatord/test/load"
 )
 
-const allLanes = "--lanes-groups=.*"
-
 // fastLanes compares a group on the lanes of one partition with one on eight partitions, and the daemon's processor time with its floor.
 // The members do no work.
 func fastLanes(ctx context.Context, e *env) error {
 	var costs, floors spread
-	lanes := pass{shape: onePartition, group: true, args: []string{allLanes}}
+	lanes := pass{shape: onePartition, group: true}
 	lanes.then = func(r passResult) error {
 		floor, err := e.floorPerGB(ctx, r.topic)
 		costs, floors = append(costs, r.cpuPerGB()), append(floors, floor)
@@ -55,13 +53,19 @@ func fastViews(ctx context.Context, e *env) error {
 	})
 }
 
-// measureFastGroup lets a group of eight settle with its fetches paused, and then measures how it reads a backlog.
-func (d *viewDaemon) measureFastGroup(ctx context.Context, b workload) (_ usage, err error) {
+// measureFastGroup lets a group of eight settle with its fetches paused, and then measures how it reads a backlog. A paused member
+// answers no challenge, so lanes are forced.
+func (d *viewDaemon) measureFastGroup(ctx context.Context, bin string, b workload, lanes bool) (_ usage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	group := fmt.Sprint("fast-", d.Pid()) // the guard member of an earlier pass is still in its group at Kafka
 	if err := commitStart(d.Bootstrap, group, b.topic); err != nil {
 		return usage{}, err
+	}
+	if lanes {
+		if err := enableLanes(ctx, bin, d.Bootstrap, group, "--force"); err != nil {
+			return usage{}, err
+		}
 	}
 	var left atomic.Int64
 	left.Store(int64(b.merged().shares[0].records))

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,12 @@ type trialGroup interface {
 	close() error
 }
 
+// habits are the settings of a member. An empty field is the library's default, but franz-go commits after each poll.
+type habits struct {
+	protocol string // "eager", "cooperative" or "consumer"
+	commits  string // "timer": automatically; "poll": after each poll, or with librdkafka also after each 100 records
+}
+
 // shareDrainBatch lets 24 members of a share group work within the 2,000 records of a partition that Kafka gives out at a time.
 const shareDrainBatch = 50
 
@@ -43,7 +50,19 @@ const trialPollRecords = 100
 func franzClient(t *trial) trialGroup { return &franzGroup{trial: t} }
 
 func (g *franzGroup) start(member int, cost time.Duration) error {
-	options := []kgo.Opt{kgo.ConsumerGroup(g.name), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll()}
+	options := []kgo.Opt{kgo.ConsumerGroup(g.name), kgo.BlockRebalanceOnPoll()}
+	byTimer := g.habits.commits == "timer"
+	if byTimer {
+		options = append(options, kgo.AutoCommitMarks())
+	} else {
+		options = append(options, kgo.DisableAutoCommit())
+	}
+	switch g.habits.protocol {
+	case "eager":
+		options = append(options, kgo.Balancers(kgo.RangeBalancer()))
+	case "consumer":
+		options = append(options, kgo.ServerSideBalancer())
+	}
 	if g.share {
 		options = []kgo.Opt{kgo.ShareGroup(g.name), kgo.ShareMaxRecords(shareDrainBatch), kgo.ShareMaxRecordsStrict()}
 	}
@@ -54,7 +73,7 @@ func (g *franzGroup) start(member int, cost time.Duration) error {
 	m := &franzMember{index: member, cost: cost}
 	g.running.Go(func() {
 		defer client.CloseAllowingRebalance()
-		err := pollAndCommit(g.life, client, trialPollRecords, func(r *kgo.Record) error { return g.handle(m, r) })
+		err := pollAndCommit(g.life, client, trialPollRecords, byTimer, func(r *kgo.Record) error { return g.handle(m, r) })
 		g.fail(fmt.Errorf("member %d: %w", member, err))
 	})
 	return nil
@@ -90,8 +109,9 @@ func (g *franzGroup) close() error {
 	return nil
 }
 
-// sleepers is a process with the members of several trials. It reads the lines "start GROUP BOOTSTRAP MEMBER COST_MS" and "stop GROUP", and
-// exits at the end of its input. For each record it prints "call GROUP MEMBER PARTITION INDEX KEY BEGIN END", with nanoseconds of the
+// sleepers is a process with the members of several trials. It reads the lines "start GROUP BOOTSTRAP MEMBER COST_MS PROTOCOL COMMITS" and
+// "stop GROUP", and exits at the end of its input. The last two words are the habits, or "default".
+// For each record it prints "call GROUP MEMBER PARTITION INDEX KEY BEGIN END", with nanoseconds of the
 // monotonic clock. Six more digits after a record's index are its own cost, in microseconds. It exits with an error if a member fails.
 type sleepers struct {
 	in io.Writer
@@ -113,7 +133,8 @@ func (s *sleepers) client(t *trial) trialGroup {
 }
 
 func (g sleeperGroup) start(member int, cost time.Duration) error {
-	_, err := fmt.Fprintln(g.process.in, "start", g.trial.name, g.trial.addr, member, cost.Milliseconds())
+	t := g.trial
+	_, err := fmt.Fprintln(g.process.in, "start", t.name, t.addr, member, cost.Milliseconds(), cmp.Or(t.habits.protocol, "default"), cmp.Or(t.habits.commits, "default"))
 	return err
 }
 
@@ -161,7 +182,7 @@ const (
 // onLanes makes a measurement of f.
 func onLanes(library string, f func(context.Context, *laneRig) error) func(context.Context, *env) error {
 	return func(ctx context.Context, e *env) error {
-		server, err := e.server("--lanes-groups", ".*")
+		server, err := e.server(allLanes)
 		if err != nil {
 			return err
 		}

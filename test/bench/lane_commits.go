@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"sync/atomic"
 	"time"
 
@@ -80,9 +79,8 @@ func (c *committingGroup) start(ctx context.Context, e *env, members int) (err e
 	if err != nil {
 		return err
 	}
-	enable := exec.CommandContext(ctx, c.bin, append([]string{"lanes", "enable", topic, "--bootstrap", follower.Bootstrap}, c.flags...)...)
-	if out, err := enable.CombinedOutput(); err != nil {
-		return fmt.Errorf("lanes enable: %w: %s", err, out)
+	if err := enableLanes(ctx, c.bin, follower.Bootstrap, topic, c.flags...); err != nil {
+		return err
 	}
 	c.group = newPlainGroup(ctx, follower.Bootstrap, topic, nil)
 	c.group.options = []kgo.Opt{kgo.FetchMaxPartitionBytes(1)} // the smallest responses

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"sync"
 	"time"
 
@@ -15,9 +16,19 @@ import (
 // maxPollRecords is the default of the Java consumer.
 const maxPollRecords = 500
 
+const allLanes = "--lanes-groups=.*"
+
 // laneDaemon starts a daemon on which every group has lanes.
 func laneDaemon(ctx context.Context, e *env) (*lab.Daemon, error) {
-	return e.daemon(ctx, "--lanes-groups", ".*")
+	return e.daemon(ctx, allLanes)
+}
+
+func enableLanes(ctx context.Context, bin, bootstrap, group string, flags ...string) error {
+	out, err := exec.CommandContext(ctx, bin, append([]string{"lanes", "enable", group, "--bootstrap", bootstrap}, flags...)...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("lanes enable: %w: %s", err, out)
+	}
+	return nil
 }
 
 // plainGroup is a group of franz-go consumers with the default client id, assignor, heartbeats and fetch sizes. Each handles one record
@@ -91,12 +102,13 @@ func (g *plainGroup) add(n int) error {
 }
 
 func (g *plainGroup) consume(member int, client *kgo.Client) error {
-	err := pollAndCommit(g.life, client, maxPollRecords, func(r *kgo.Record) error { return g.handle(g.life, member, r) })
+	err := pollAndCommit(g.life, client, maxPollRecords, false, func(r *kgo.Record) error { return g.handle(g.life, member, r) })
 	return fmt.Errorf("member %d: %w", member, err)
 }
 
-// pollAndCommit handles one record at a time and commits after each poll, until an error or the end of ctx.
-func pollAndCommit(ctx context.Context, client *kgo.Client, poll int, handle func(*kgo.Record) error) error {
+// pollAndCommit handles one record at a time and commits after each poll, until an error or the end of ctx. With byTimer it only marks the
+// records for the client's automatic commits.
+func pollAndCommit(ctx context.Context, client *kgo.Client, poll int, byTimer bool, handle func(*kgo.Record) error) error {
 	for {
 		fetches := client.PollRecords(ctx, poll)
 		if err := errors.Join(ctx.Err(), fetches.Err()); err != nil {
@@ -107,8 +119,11 @@ func pollAndCommit(ctx context.Context, client *kgo.Client, poll int, handle fun
 				return err
 			}
 		}
-		// A refused commit shows as repeated records. A share group acknowledges by its next poll instead.
-		_ = client.CommitUncommittedOffsets(ctx)
+		if byTimer {
+			client.MarkCommitRecords(fetches.Records()...)
+		} else {
+			_ = client.CommitUncommittedOffsets(ctx) // a refusal shows as repeated records; a share group acknowledges by its next poll
+		}
 		client.AllowRebalance()
 	}
 }

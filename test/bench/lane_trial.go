@@ -33,6 +33,7 @@ type trial struct {
 	name, addr string
 	partitions int
 	client     laneClient
+	habits     habits                         // of franz-go, Java and librdkafka
 	valueBytes int                            // 0: backlogValue
 	share      bool                           // a share group, which promises no order; franz-go only
 	extraCost  func(key string) time.Duration // may be nil; franz-go only

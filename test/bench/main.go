@@ -26,6 +26,7 @@ func main() {
 	var o options
 	flag.BoolVar(&o.quick, "quick", false, "short runs, to try the benchmark itself: the figures mean nothing")
 	flag.IntVar(&o.shrink, "shrink", 1, "divide the topics, caches and durations of the rows of views, and the groups of the mirror, by this, from 1 to 10")
+	flag.Uint64Var(&o.seed, "seed", 1, "draws the workloads of lane-random")
 	flag.StringVar(&o.trace, "trace", "", "keep the daemons' logs and the timelines of members on lanes in this directory")
 	flag.BoolVar(&o.acls, "acls", false, "give the shared broker an authorizer, so that the daemon checks the rights of each client")
 	flag.StringVar(&o.binary, "daemon", "", "measure this binary, not one built from the source")
@@ -95,7 +96,7 @@ var measurements = slices.Concat([]measurement{
 	{"range-decide", rangeDecide},
 	{"range-join", rangeJoin},
 	{"range-size", rangeSize},
-}, laneLoads, []measurement{
+}, laneLoads, randomLoads, []measurement{
 	{"lane-join", laneJoin},
 	{"lane-batches", laneBatches},
 	{"lane-commits", laneCommits},
@@ -151,6 +152,7 @@ var alsoSelects = map[string][]string{
 	"commits":         {"disk", "single-commits", "cluster-commits", "range-commits", "range-join", "small-requests"},
 	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches", "lane-commits", "lane-many-groups", "lane-many-members"),
 	"lane-loads":      namesOf(laneLoads),
+	"lane-random":     namesOf(randomLoads),
 	"memory":          {"memory-mixed", "memory-connections", "memory-brokers", "memory-consumers"},
 	"fast":            {"fast-lanes", "fast-views", "fast-codecs"},
 	"idle":            {"idle-requests", "idle-partitions"},

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// sideBySide is how many of the measurements of laneLoads run at a time.
+// sideBySide is how many measurements with sleeping handlers run at a time.
 const sideBySide = 6
 
-// measureAll runs the measurements in turn, and neighbours that are in laneLoads side by side. One that fails does not stop the others.
+// measureAll runs the measurements in turn, and neighbours in laneLoads and randomLoads side by side. One that fails does not stop the others.
 func (e *env) measureAll(ctx context.Context, list []measurement) (err error) {
 	for len(list) > 0 {
 		n := 0
-		for n < len(list) && slices.Contains(namesOf(laneLoads), list[n].name) {
+		for n < len(list) && slices.Contains(namesOf(slices.Concat(laneLoads, randomLoads)), list[n].name) {
 			n++
 		}
 		if n == 0 {

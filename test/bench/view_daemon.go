@@ -159,7 +159,7 @@ func (e *env) runPass(ctx context.Context, p pass) (r passResult, err error) {
 		p.read = readAtFullSpeed
 	}
 	if p.group {
-		r.usage, err = d.measureFastGroup(ctx, b)
+		r.usage, err = d.measureFastGroup(ctx, e.bin, b, p.shape.partitions < viewFactor)
 	} else {
 		r.usage, err = d.measure(ctx, func() error { return p.read(ctx, d.Bootstrap, b) })
 	}

@@ -8,7 +8,7 @@ from kafka import KafkaConsumer
 from sleepers import INDEX_DIGITS, serve, stopped
 
 
-def consume(group: str, bootstrap: str, member: str, cost_ms: str) -> None:
+def consume(group: str, bootstrap: str, member: str, cost_ms: str, _protocol: str, _commits: str) -> None:
     consumer = KafkaConsumer(group, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest")
     while group not in stopped:
         records = [record for batch in consumer.poll(1000).values() for record in batch]

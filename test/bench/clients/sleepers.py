@@ -10,12 +10,15 @@ from confluent_kafka import Consumer, KafkaException
 
 INDEX_DIGITS = 9
 COST_DIGITS = 6
+COMMIT_RECORDS = 100
+PROTOCOLS = {"cooperative": {"partition.assignment.strategy": "cooperative-sticky"}, "consumer": {"group.protocol": "consumer"}}
 stopped: set[str] = set()
 
 
-def consume(group: str, bootstrap: str, member: str, cost_ms: str) -> None:
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest"})
+def consume(group: str, bootstrap: str, member: str, cost_ms: str, protocol: str, commits: str) -> None:
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest", **PROTOCOLS.get(protocol, {})})
     consumer.subscribe([group])
+    handled = 0
     while group not in stopped:
         record = consumer.poll(1)
         if record is None:
@@ -28,8 +31,11 @@ def consume(group: str, bootstrap: str, member: str, cost_ms: str) -> None:
             time.sleep(int(record.key().partition(b"--")[2]))
         time.sleep(int(micros) / 1e6 if micros.isdigit() else int(cost_ms) / 1000)
         end = time.monotonic_ns()
+        handled += 1
         index = int(record.value()[:INDEX_DIGITS])
         os.write(1, f"call {group} {member} {record.partition()} {index} {record.key().decode()} {begin} {end}\n".encode())
+        if commits == "poll" and handled % COMMIT_RECORDS == 0:
+            consumer.commit()
     consumer.close()
 
 
@@ -38,7 +44,7 @@ def fail(failure: threading.ExceptHookArgs) -> None:
     os._exit(1)
 
 
-def serve(member: Callable[[str, str, str, str], None]) -> None:
+def serve(member: Callable[[str, str, str, str, str, str], None]) -> None:
     threading.excepthook = fail
     for line in sys.stdin:
         command, group, *rest = line.split()
