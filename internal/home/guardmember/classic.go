@@ -190,6 +190,7 @@ func (s *session) rejoinIsDue(ctx context.Context) (due bool, err error) {
 	case s.holdsRebalance():
 		return false, nil
 	case s.mayBeReloaded && !s.outdated && !s.rebalancing:
+		s.publish() // the lease that the heartbeat has renewed must not wait for the check, which opens a connection
 		err = s.checkAssignors(ctx)
 	}
 	return s.outdated || s.rebalancing, err

@@ -86,7 +86,11 @@ func (s *session) checkAssignors(ctx context.Context) error {
 		req.MemberID += "-check"
 		req.SessionTimeoutMillis = int32(s.pool.cfg.Directory.GroupSettings().NearestSession(s.timeout).Milliseconds())
 		req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: name, Metadata: []byte{}}}
-		resp, err := req.RequestWith(ctx, s)
+		addr, err := s.pool.describer.coordinator(ctx, s.group)
+		if err != nil {
+			return err
+		}
+		resp, err := req.RequestWith(ctx, s.pool.steps.To(addr)) // among the heartbeats, it would make some of them open connections too
 		if err != nil {
 			return err
 		}

@@ -86,17 +86,19 @@ func TestRoundTripsAtSlowBrokersDoNotGrowWithTheGroups(t *testing.T) {
 
 					resumed := roundTripsOf(t, groups, func(group string, spec Spec) error { return next.Resume(ctx, group, spec) })
 					require.LessOrEqual(t, resumed, 12)
+					var oldest time.Duration
 					for range 20 {
 						bubble.Advance(roundTrip)
 						for i := range groups {
-							require.Less(t, DefaultSession-time.Until(next.Status(fmt.Sprint("g", i)).Until), 8*roundTrip, "the age of a lease")
+							oldest = max(oldest, DefaultSession-time.Until(next.Status(fmt.Sprint("g", i)).Until))
 						}
 					}
+					require.Less(t, oldest, 8*roundTrip, "the age of a lease")
 					left := roundTripsOf(t, groups, func(group string, _ Spec) error { return next.Leave(ctx, group) })
 					require.LessOrEqual(t, left, 6)
 					joined := roundTripsOf(t, groups, func(group string, spec Spec) error { return next.Join(ctx, "new-"+group, spec, nil) })
 					require.LessOrEqual(t, joined, 15)
-					t.Logf("round trips: %d to resume, %d to leave, %d to join", resumed, left, joined)
+					t.Logf("round trips: %d to resume, %d to leave, %d to join; the oldest lease: %v", resumed, left, joined, oldest)
 				})
 			})
 		}
