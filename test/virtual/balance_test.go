@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
@@ -98,9 +97,6 @@ func TestABurstDoesNotWaitForABusyMember(t *testing.T) {
 					}
 					t.Logf("the burst takes %.1f s on lanes, and %.1f s on partitions", took[0], took[1])
 					require.LessOrEqual(t, took[0]/took[1], goal)
-				}, func(cfg *daemon.Config) {
-					// With KIP-848, franz-go sends no heartbeat while a poll blocks a new assignment.
-					cfg.Group.Consumer.SessionTimeout = 5 * time.Minute
 				})
 			})
 		}

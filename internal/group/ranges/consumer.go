@@ -32,6 +32,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		return true
 	}
 	if mb != nil && mb.Profile != nil {
+		mb.assignedAt = 0
 		mb.reported.Note(h.Owned)
 		g.acknowledgeForfeits(mb)
 		g.acknowledgeGrants(mb, h)
@@ -190,8 +191,18 @@ func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssi
 		assigned, revoking := g.grantsOf(mb.ID)
 		g.awaitRevocation(mb, revoking)
 		result.Assignment, mb.resend = kind.ByTopicID(assigned), false
+		mb.assignedAt = g.Leader.Now
 	}
 	return result
+}
+
+// longestPoll is the default of Java's max.poll.interval.ms.
+const longestPoll = 5 * time.Minute
+
+// isSilencedByMove reports whether a member may be silent only because the balancer has tried to move a lane to it. franz-go sends no
+// heartbeat from a changed assignment until its poll ends. If it were removed, the record that keeps it busy would go round the group.
+func (g *Group) isSilencedByMove(mb *member) bool {
+	return mb.assignedAt > 0 && g.Leader.Now < mb.assignedAt+longestPoll && g.lanes.Spares(mb.shared())
 }
 
 // takeTimeout is for how long nothing is revoked from a member that has not reported its last grant. Lanes can move again at once, and a

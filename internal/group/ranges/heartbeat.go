@@ -118,6 +118,10 @@ func (g *Group) expireMember(mb *member) {
 	if mb.AwaitsResponse() {
 		return // the response renews its session
 	}
+	if g.isSilencedByMove(mb) {
+		g.Leader.Timers.Arm(&mb.Expiry, g.Leader.Now+mb.Session)
+		return
+	}
 	g.expel(mb, "session timed out")
 }
 

@@ -30,6 +30,8 @@ type member struct {
 
 	resend   bool // a member of the consumer protocol may not know its assignment
 	reported kind.Reported
+	// assignedAt is when such a member was sent an assignment; 0 once it has sent a further heartbeat.
+	assignedAt time.Duration
 
 	revoking      image.Grant // one partition of the revocation that such a member has to finish by revocationEnd
 	revocationEnd kind.Deadline
