@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
@@ -86,7 +87,7 @@ func TestAReaderOfAnotherGroupWithAMembersClientIDIsNotPaced(t *testing.T) {
 	}
 }
 
-func TestAFastMemberReturnsToTheBrokerUntilItSlowsDown(t *testing.T) {
+func TestAFastMemberReturnsToTheBroker(t *testing.T) {
 	const records = 20_000
 	inBubble(t, func(t *testing.T) {
 		s, _ := newPacedStand(t)
@@ -98,12 +99,10 @@ func TestAFastMemberReturnsToTheBrokerUntilItSlowsDown(t *testing.T) {
 		atBroker := s.brokerFetches("orders")
 		require.Greater(t, len(f.pollRecords(positions, 64<<10)), 400)
 		require.True(t, slices.ContainsFunc(atBroker(), func(r kmsg.FetchRequest) bool { return r.SessionEpoch > 0 }), "the broker has the session")
-		size := 0
-		for range 3 {
+		for range 3 { // as a client does whose queue is full
 			bubble.Advance(15 * time.Second)
-			size = len(f.pollRecords(positions, 64<<10))
+			require.Greater(t, len(f.pollRecords(positions, 64<<10)), 400)
 		}
-		require.Less(t, size, 40)
 	})
 }
 
@@ -205,6 +204,49 @@ func TestAConsumerWithAnOverheadGetsWholePartitionsFromTheBroker(t *testing.T) {
 			}
 			onKafka, paced := sizes(s.clientNamed("stranger")), sizes(s.fetcher())
 			require.LessOrEqual(t, len(paced), len(onKafka)+opening, "%v: %v", cost, paced)
+		})
+	}
+}
+
+func TestWholePartitionsTakeNoLongerThanOnKafka(t *testing.T) {
+	const partitions, each = 24, 600
+	for name, cost := range map[string]func(response []*kgo.Record, handled int) time.Duration{
+		"a cost for each partition": func(response []*kgo.Record, _ int) time.Duration {
+			batches := slices.CompactFunc(response, func(a, b *kgo.Record) bool { return a.Partition == b.Partition })
+			return time.Duration(len(batches)) * 100 * time.Millisecond
+		},
+		"polls of 500 side by side, of which each 100th record is slow": func(response []*kgo.Record, handled int) time.Duration {
+			if handled/100 == (handled+len(response))/100 {
+				return 50 * time.Millisecond
+			}
+			return time.Duration((len(response)+499)/500) * 2 * time.Second
+		},
+		"a pause whenever a queue of 1000 is full": func(response []*kgo.Record, handled int) time.Duration {
+			return time.Duration(min(1, (handled+len(response))/1000-handled/1000))*1100*time.Millisecond + time.Millisecond
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				s := newStand(t, 1, localFunc(echo), func(c *gateway.Config) { c.Lanes = new(pacedLanes) }, kfake.SeedTopics(partitions, "orders"))
+				for p := range int32(partitions) {
+					s.writeMany("orders", p, each, "a")
+				}
+				drain := func(f *fetcher) (took time.Duration) {
+					var positions []at
+					for p := range int32(partitions) {
+						positions = append(positions, at{"orders", p, 0})
+					}
+					for handled := 0; handled < partitions*each; {
+						response := f.pollRecords(positions, 1<<20)
+						n, pause := len(response), cost(response, handled)
+						bubble.Advance(pause)
+						handled, took = handled+n, took+pause
+					}
+					return took
+				}
+				onKafka := drain(s.clientNamed("stranger"))
+				require.LessOrEqual(t, drain(s.fetcher()), onKafka*5/4)
+			})
 		})
 	}
 }

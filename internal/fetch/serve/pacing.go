@@ -98,8 +98,10 @@ func (f *cachedFetch) limitPaced() {
 	if limit.Total > usualPoll {
 		limit.Total -= limit.Total % usualPoll
 	}
-	if limit.Total > 1 {
-		limit.Total = max(limit.Total, f.lanes.paced-f.lanes.count)
+	wholeShare := limit.Total
+	if limit.Total > 1 && pacer.wholes.consumer.Kind() == pace.Serial {
+		wholeShare = max(minShare, int(math.Ceil(float64(limit.Total)/partitions)))
+		limit.Total = max(limit.Total, minShare*(f.lanes.paced-f.lanes.count))
 	}
 	f.lanes.maxRecords = limit.Total
 	lag := func(p *cache.Part) int64 { return max(f.cfg.Cache.Watch().High(p.Bucket.Log)-p.Offset, 1) }
@@ -107,7 +109,6 @@ func (f *cachedFetch) limitPaced() {
 	for p := range f.eachLane {
 		deepest[p.Bucket.TopicID] = max(deepest[p.Bucket.TopicID], lag(p))
 	}
-	wholeShare := int(math.Ceil(float64(limit.Total) / partitions))
 	for i := range f.parts {
 		p := &f.parts[i]
 		last := pacer.turns[turnKey{f.cached[i].Topic, p.Partition}]
@@ -181,6 +182,7 @@ func (f *cachedFetch) reportPaced(now time.Time) {
 	limited = limited && records >= f.lanes.maxRecords/2
 	pacer.visit.Sent(records)
 	pacer.pace.Sent(records, limited, now)
+	pacer.wholes.consumer.Sent(records, limited, now)
 	if limited || f.lanes.count > 0 {
 		pacer.wholes.looks = maxLooks
 	}

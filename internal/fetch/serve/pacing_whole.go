@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/pace"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
@@ -21,8 +22,10 @@ import (
 //
 // That costs processor time, so it lasts only while it is of use. A connection has maxLooks fetches in which the daemon looks for a
 // backlog. It gets them anew when it was silent for longPoll, and after each response that the pace has limited or that is for lanes. So
-// the fetches of a consumer that is fast or has caught up soon pass through to the broker again. So do those of one with an overhead,
-// which is best served by Kafka's full responses.
+// the fetches of a consumer that has caught up soon pass through to the broker again.
+//
+// Nor may it cost throughput, since the group may never be split. So it goes on only for a [pace.Serial] consumer without an overhead.
+// Until that is known, the partitions take turns, because a consumer may pay for each partition of a response.
 //
 // The broker serves all that is unusual: the end of the log, offsets outside it, held partitions, and whatever the cache fails to serve.
 
@@ -31,10 +34,13 @@ const (
 	longPoll = 2 * time.Second
 	// minBacklog is the offsets above which a partition has a backlog.
 	minBacklog = 16
+	// minShare is the fewest records of each partition in a response. With one, a cost for each partition would look like that of a record.
+	minShare = 8
 )
 
 // wholePacing is a connection's state for the pacing of whole partitions.
 type wholePacing struct {
+	consumer    pace.Classifier
 	looks       int
 	lastFetch   time.Time
 	bypassUntil time.Time         // after a failure of the cache
@@ -48,7 +54,8 @@ func (c *Conn) Arrived(clientID string) bool {
 		w.looks = maxLooks
 	}
 	w.lastFetch, w.groups = now, nil
-	if w.looks > 0 && !cfg.Unpaced && c.pacer.pace.Overhead() == 0 && !now.Before(w.bypassUntil) {
+	w.consumer.Fetched(now)
+	if w.looks > 0 && !cfg.Unpaced && w.consumer.Kind() != pace.Bulk && c.pacer.pace.Overhead() == 0 && !now.Before(w.bypassUntil) {
 		w.looks--
 		w.groups = cfg.Subscribers(c.client.Sender(clientID))
 	}

@@ -1,0 +1,57 @@
+package pace
+
+import "time"
+
+// serialShare is the most by which a serial consumer's time for a record falls below its shortest time for any response.
+const serialShare = 4
+
+// Kind is what the times of a consumer have shown.
+type Kind uint8
+
+// The kinds of consumer.
+const (
+	Untested Kind = iota
+	// Serial consumers take one record after another, so small responses cost them nothing.
+	Serial
+	// Bulk consumers gain by large responses: they handle records side by side, pay for each batch, or fill a queue. This kind is final.
+	Bulk
+)
+
+// Classifier finds the [Kind] of a connection's consumer. For example, a single record takes 50 ms. A serial consumer then needs 800 ms for
+// 16, and one that needs under 200 ms is a bulk consumer. The zero value is that of a new connection.
+type Classifier struct {
+	kind         Kind
+	sent         time.Time
+	last, before int           // the records of the last two responses; 0: the backlog did not fill it
+	least        time.Duration // the shortest time for a response; 0: none has been measured
+}
+
+// Kind returns the result so far.
+func (c *Classifier) Kind() Kind { return c.kind }
+
+// Sent notes a response, as [Pace.Sent] does.
+func (c *Classifier) Sent(records int, limited bool, now time.Time) {
+	c.sent, c.before, c.last = now, c.last, 0
+	if limited {
+		c.last = records
+	}
+}
+
+// Fetched takes the arrival of a fetch. A client that prefetches has spent the time since the last response on the one before.
+func (c *Classifier) Fetched(now time.Time) {
+	records, took := min(c.last, c.before), max(now.Sub(c.sent), 1)
+	if c.sent.IsZero() || records == 0 || c.kind == Bulk {
+		return
+	}
+	c.sent = time.Time{}
+	if c.least == 0 || took < c.least {
+		c.least = took
+	}
+	switch {
+	case records < minRecords:
+	case serialShare*took < time.Duration(records)*c.least:
+		c.kind = Bulk
+	default:
+		c.kind = Serial
+	}
+}
