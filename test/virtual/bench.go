@@ -77,6 +77,9 @@ func Run(t *testing.T, story func(*Bench), configure ...func(*daemon.Config)) {
 	})
 }
 
+// SetLatency sets the time that bytes take in each direction, on the connections that are opened from now on.
+func (b *Bench) SetLatency(d time.Duration) { b.network.Latency = d }
+
 // Now returns the virtual time since the bench began. All times of this package are on that clock.
 func (b *Bench) Now() time.Duration { return time.Since(b.began) }
 

@@ -124,3 +124,16 @@ func TestLookupsByTimestampRunSideBySide(t *testing.T) {
 		require.Less(t, sixteen, 2*one)
 	})
 }
+
+// A client that only fills its queue fetches again after one round trip, however long that is.
+func TestTheOldestRecordComesFirstOverASlowNetwork(t *testing.T) {
+	Run(t, func(b *Bench) {
+		tr := b.Lanes(3)
+		tr.RecordBytes = 500
+		writeHistory(tr, 60_000, EvenKeys(5000))
+		b.SetLatency(15 * time.Millisecond)
+		tr.Add(12, Librdkafka(50*time.Millisecond))
+		time.Sleep(150 * time.Second)
+		require.Greater(t, tr.Oldest().Index, len(tr.Calls())*3/4)
+	})
+}

@@ -28,9 +28,8 @@ const (
 	slow = time.Second
 	// instant is the time for one response below which the next may be four times as large, if all recent ones were as fast.
 	instant = 100 * time.Millisecond
-	// A client that fetches again within prefetched may only be filling its queue, from which it takes a response lane by lane. So the
-	// limit for several lanes then grows by only one part in queueShare, and no lane gets further ahead than that part of the queue.
-	prefetched = 10 * time.Millisecond
+	// A client that fetches again so soon may only be filling its queue, from which it takes a response lane by lane. So the limit for
+	// several lanes then grows by only one part in queueShare, and no lane gets further ahead than that part of the queue.
 	queueShare = 16
 	// samples is the number of responses that count as recent.
 	samples = 8
@@ -179,7 +178,7 @@ func (p *Pace) resized(took time.Duration) int {
 	case !p.limited: // the response says nothing about a larger one
 	case took < p.overhead+p.overhead/4:
 		return overheadShare * p.limit
-	case p.lanes > 1 && slices.Min(p.recent) < prefetched && took < tolerated/2:
+	case p.lanes > 1 && slices.Min(p.recent) < instant && took < tolerated/2:
 		return p.limit + max(p.limit/queueShare, 1)
 	case slices.Max(p.recent) < instant:
 		return 4 * p.limit
