@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,8 @@ type App struct {
 	// either, the application commits after each poll.
 	CommitEvery time.Duration
 	CommitAfter int
+	// HangsAt is a key that stops the handling of its partition or lane alone, as in an application with a worker for each.
+	HangsAt string
 	// Options are for FranzClient.
 	Options []kgo.Opt
 }
@@ -76,6 +79,7 @@ type Member struct {
 	leaving     context.Context // ends when it is to stop after its current poll
 	leave       context.CancelFunc
 	assignments atomic.Int32
+	hung        []int32 // see App.HangsAt
 }
 
 // Add starts n members at once.
@@ -132,6 +136,12 @@ func (m *Member) handle(poll []*kgo.Record, done func(*kgo.Record)) {
 	}
 	for _, r := range poll {
 		c := Call{Record: m.trial.record(r), Member: m.Index, Number: r.Partition, Poll: len(poll), Begin: m.trial.bench.Now()}
+		if c.Key == m.HangsAt {
+			m.hung = append(m.hung, r.Partition)
+		}
+		if slices.Contains(m.hung, r.Partition) {
+			continue
+		}
 		if !m.sleep(m.Cost(c.Record)) {
 			return
 		}

@@ -45,6 +45,22 @@ func TestAHangingMemberIsStalledBesideOthersThatWork(t *testing.T) {
 	})
 }
 
+// The member goes on fetching the lane, and commits a backlog in its other lanes.
+func TestAHangingWorkerIsStalledBesideItsMembersOtherBacklog(t *testing.T) {
+	Run(t, func(b *Bench) {
+		tr, app := b.Lanes(2), Java(50*time.Millisecond)
+		tr.Place, app.HangsAt = byPrefix, "0-bad"
+		tr.Write(200, keysOf(0))
+		tr.Write(30_000, keysOf(1))
+		tr.Add(3, app)
+		time.Sleep(time.Minute)
+		tr.Write(1, only("0-bad"))
+		tr.Write(20, keysOf(0))
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, []attention.Problem{attention.Stalled}, b.problems())
+	})
+}
+
 func TestARecordAfterAQuietTimeIsNoStall(t *testing.T) {
 	Run(t, func(b *Bench) {
 		tr := b.Lanes(1)

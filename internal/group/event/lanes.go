@@ -198,6 +198,8 @@ type Reading struct {
 	LowestKnown bool
 	// Served is the offset after the last records of a lane that it has been sent; 0: none. Responses for whole partitions are not seen.
 	Served int64
+	// Overtaken is an offset below which it had fetched before it fetched another record that it has committed.
+	Overtaken int64
 	// Overhead is the time that it takes for a response of any size, as the pace of its connection has measured it; 0: none is known.
 	Overhead time.Duration
 	// If Fetched, these say that all its connections are closed, that one has lately gone back, and that all fetch read_uncommitted.

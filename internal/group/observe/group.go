@@ -50,7 +50,8 @@ type member struct {
 	unchecked  bool            // access may lack a subscribed topic
 	fetches    bool            // an inspection has found a fetch under its client id
 	oldFetch   bool
-	version    int16 // of Fetch, if oldFetch
+	version    int16         // of Fetch, if oldFetch
+	reached    time.Duration // it has committed a record that it fetched after this look; see queue.go
 
 	unknownLibrary bool
 	fromStart      map[string]bool // by topic: without an offset it has always begun at the log start; missing: not known
@@ -73,6 +74,7 @@ type holding struct {
 	generation int32
 	sequence   uint64 // of the last image that had it
 
+	queued   fetchedBy
 	timing   timing
 	kept     bool // the member was also its last owner, and may have kept its position
 	judged   bool

@@ -129,6 +129,7 @@ func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Durat
 		h.Overhead = found.Overhead
 		h.Closed, h.Rewound = found.Closed, found.Rewound
 		h.Uncommitted = found.Uncommitted
+		h.followQueue(askedAt)
 	}
 	if found.FirstKnown && h.timing == timely && !h.judged {
 		h.First, h.FirstKnown = found.First, true

@@ -301,6 +301,7 @@ func (pc *plainCommit) remember(codes []image.Code) func() {
 		notes = append(notes, note{e.laneKey, sentOffset{e.Offset, e.dropped, pc.inTxn && !e.dropped && e.Offset < e.low, passed, 0}})
 		if e.held && !e.dropped {
 			pc.g.lanes.Watcher().FollowMetadata(mb.shared(), e.pi, e.slots, e.OffsetPartition, mb.metadata)
+			pc.g.Observed.NoteCommit(e.pi.Topic, e.pi.Partition, e.slots, e.Offset)
 		}
 	}
 	if last := pc.entries[len(pc.entries)-1].Metadata; last != mb.metadata {

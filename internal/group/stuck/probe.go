@@ -125,7 +125,7 @@ func Readers(g *kind.Group) progress.Readers {
 	for _, at := range positions {
 		if r, in := readingOf(at), (progress.Partition{Topic: at.Topic, Number: at.Partition}); r.GrantedAt > 0 {
 			balks := r.Rewound || r.Fetched && r.Idle > leastIdle[at.Owner]+pausedAfter
-			readers[in] = append(readers[in], progress.Reader{Member: at.Owner, Slots: at.Range, Balks: balks})
+			readers[in] = append(readers[in], progress.Reader{Member: at.Owner, Slots: at.Range, Balks: balks, Overtaken: r.Overtaken})
 		}
 	}
 	return readers
@@ -162,7 +162,7 @@ func appendCut(positions []probe.Position, g *kind.Group, whole probe.Position) 
 func addReading(g *kind.Group, at *probe.Position) {
 	r, complete := g.Observed.ReadingOf(at.Topic, at.Partition, at.Range)
 	at.Fetched = r.Fetched || !g.Leader.Config.Lanes.Inspects
-	at.Served = r.Served
+	at.Served, at.Overtaken = r.Served, r.Overtaken
 	at.Unseen = !complete
 	if at.Range == keyrange.Whole() && r.Fetched {
 		at.Served, at.Unseen = r.Last, true

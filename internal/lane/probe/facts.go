@@ -47,6 +47,8 @@ type Position struct {
 	Fetched bool
 	// Served is the offset below which the owner has been sent the records.
 	Served int64
+	// Overtaken is as in [progress.Reader].
+	Overtaken int64
 	// Unseen says that responses may have passed unseen, as those for a whole partition do.
 	Unseen bool
 	// Idle is how long the owner has not asked for the record at Committed, if that is its next; else 0.

@@ -95,7 +95,7 @@ func (p *Probe) follow(f *Facts, elapsed time.Duration) {
 	}
 	p.rests, p.byPart = rests, byPart
 	for _, r := range rests {
-		r.clock.Tick(elapsed, progress.Look{Owed: p.isServed(r), Busy: busy[r.Owner], Balks: r.Retries})
+		r.clock.Tick(elapsed, progress.Look{Owed: p.isServed(r), Busy: busy[r.Owner], Balks: r.Retries || r.first < r.Overtaken})
 	}
 }
 

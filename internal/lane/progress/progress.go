@@ -11,7 +11,8 @@
 //
 //   - The clock runs only while a member owes a commit. An idle lane, an empty group and an outage of Kafka stop it.
 //   - Progress in the lane sets it back to 0.
-//   - So does progress of its member through another backlog, unless the member is seen to retry or to pause the lane.
+//   - So does progress of its member through another backlog, unless the member is seen to retry or to pause the lane, or has committed a
+//     record that it fetched later.
 package progress
 
 import "time"
@@ -21,7 +22,7 @@ type Look struct {
 	Moved bool // a commit has passed its first unprocessed record, or it has none
 	Owed  bool // it is known that a member could have processed that record
 	Busy  bool // that member has committed within a [Backlog]
-	Balks bool // it retries or pauses this lane
+	Balks bool // it retries, pauses or has passed over this lane
 }
 
 // Clock is the time for which a lane has made no progress. The zero value is that of a new lane.

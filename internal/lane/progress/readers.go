@@ -4,9 +4,10 @@ import "github.com/coordinatord/coordinatord/keyrange"
 
 // Reader is the owner of a lane, as the daemon's record of its fetches shows it. The zero value says that there is no such record.
 type Reader struct {
-	Member string
-	Slots  keyrange.Range
-	Balks  bool // see [Look]
+	Member    string
+	Slots     keyrange.Range
+	Balks     bool  // see [Look]
+	Overtaken int64 // it also balks at a record below this offset, since it has committed one that it fetched later
 }
 
 // Partition names a real partition.

@@ -220,7 +220,7 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 	case r.due.IsZero():
 		return r
 	case f.Members > 0 && before.Members > 0:
-		r.clock.Tick(f.Now.Sub(before.Now), progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks})
+		r.clock.Tick(f.Now.Sub(before.Now), progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken})
 	case f.Joins != before.Joins:
 		r.starts++
 	}
