@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -190,8 +191,11 @@ func (s *session) rejoinIsDue(ctx context.Context) (due bool, err error) {
 	case s.holdsRebalance():
 		return false, nil
 	case s.mayBeReloaded && !s.outdated && !s.rebalancing:
-		s.publish() // the lease that the heartbeat has renewed must not wait for the check, which opens a connection
-		err = s.checkAssignors(ctx)
+		// The check opens connections, which takes long at a slow broker. Neither this heartbeat's lease nor the next one waits longer for it.
+		s.publish()
+		if err = s.checkAssignors(ctx); err == nil {
+			await.Signal(s.wake)
+		}
 	}
 	return s.outdated || s.rebalancing, err
 }
