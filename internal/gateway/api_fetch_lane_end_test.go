@@ -100,8 +100,8 @@ func TestAJobThatPollsOnceGetsFullResponses(t *testing.T) {
 		commits   bool
 		want      []int
 	}{
-		"it polls once":      {1, true, []int{1, 1, 4998, 4498}},
-		"it prefetches":      {2, true, []int{1, 1, 4998, 4498}},
+		"it polls once":      {1, true, []int{1, 4999, 4499, 3999}},
+		"it prefetches":      {2, true, []int{1, 4999, 4499, 3999}},
 		"it stays":           {3, true, []int{1, 1, 1, 1}},
 		"it crashes at once": {1, false, []int{1, 1, 1, 1}},
 	} {

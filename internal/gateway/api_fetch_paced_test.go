@@ -190,7 +190,7 @@ func TestPartitionsThatAreHandledInParallelDoNotWaitForAnOlderOne(t *testing.T) 
 
 // The consumer pays for each poll of up to 500 records.
 func TestAConsumerWithAnOverheadGetsWholePartitionsFromTheBroker(t *testing.T) {
-	for cost, opening := range map[time.Duration]int{300 * time.Millisecond: 10, 1500 * time.Millisecond: 4, 3 * time.Second: 1} {
+	for cost, opening := range map[time.Duration]int{300 * time.Millisecond: 4, 1500 * time.Millisecond: 4, 3 * time.Second: 1} {
 		inBubble(t, func(t *testing.T) {
 			s, _ := newPacedStand(t)
 			s.writeAges("orders", 30_000, 10, 0)

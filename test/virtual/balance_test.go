@@ -169,7 +169,7 @@ func TestAGiantKeyGetsAMemberToItself(t *testing.T) {
 				share, ratio := float64(len(late))*cost.Seconds()/60, float64(len(ours))/float64(len(giant(control)))
 				t.Logf("the key has %.2f of a member in the last minute, and gets %.2f times the records", share, ratio)
 				require.Greater(t, share, 0.95)
-				require.GreaterOrEqual(t, ratio, 1.35, "a member of its own from the start gives 1.56")
+				require.GreaterOrEqual(t, ratio, 1.4, "a member of its own from the start gives 1.56")
 			})
 		})
 	}

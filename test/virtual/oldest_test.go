@@ -46,7 +46,7 @@ func TestTheOldestRecordMovesWithTheThroughput(t *testing.T) {
 				newest[c.Member] = max(newest[c.Member], c.Index)
 			}
 			t.Logf("the oldest record has moved by %d of %d handled, of which %d late; on real partitions by %d", ours, len(calls), late, theirs)
-			require.GreaterOrEqual(t, float64(ours)/float64(theirs), 3.0)
+			require.GreaterOrEqual(t, float64(ours)/float64(theirs), 3.4)
 			require.Less(t, late, len(calls)/20, "records that their member has handled after much newer ones")
 		})
 	}

@@ -129,13 +129,28 @@ func TestAnAbortedFirstTransactionRefutesNoOverhead(t *testing.T) {
 	require.Equal(t, maxRecords, respond(p, now, fullBatch, time.Millisecond))
 }
 
-func TestAnOverheadOfASecondNeedsNoTrial(t *testing.T) {
+func TestASmallOverheadShowsRightAfterTheOpening(t *testing.T) {
 	for _, prefetches := range []bool{false, true} {
-		for _, cost := range []time.Duration{600 * time.Millisecond, 1500 * time.Millisecond} {
+		for _, cost := range []time.Duration{150 * time.Millisecond, 300 * time.Millisecond, 600 * time.Millisecond, 1500 * time.Millisecond} {
 			sizes := consume(new(Pace), 7, prefetches, func(int) time.Duration { return cost })
 			assert.Greater(t, sizes[6], fullBatch, "%v for each response: %v", cost, sizes)
 			sizes = consume(new(Pace), 7, prefetches, each(cost))
 			assert.LessOrEqual(t, slices.Max(sizes), trialFactor*minRecords, "%v for each record: %v", cost, sizes)
+		}
+	}
+}
+
+func TestOneSlowRecordInTheOpeningIsNoSmallOverhead(t *testing.T) {
+	for _, prefetches := range []bool{false, true} {
+		for slowAt := range singles {
+			p, responses := new(Pace), 0
+			consume(p, 4, prefetches, func(records int) time.Duration {
+				if responses++; responses == slowAt+1 {
+					return time.Second
+				}
+				return time.Duration(records) * 30 * time.Millisecond
+			})
+			assert.Zero(t, p.Overhead(), "record %d, prefetches: %v", slowAt, prefetches)
 		}
 	}
 }

@@ -1,14 +1,22 @@
 // Package pace sizes the responses to a consumer of lanes by the time that it takes to consume them. A member gives a lane back only
 // between two polls, and a poll grows with the backlog. With responses of about a second's work, a lane can be moved within seconds.
 //
-// The only evidence is the time from a response to the next fetch. For a consumer that needs 30 ms for a record, the steps are:
+// Small responses would slow down a consumer with an *overhead*: a cost for each response whatever its size, as a bulk insert has. The only
+// evidence is the time from a response to the next fetch. For a consumer that needs 30 ms for a record, the steps are:
 //
-//  1. The opening sends two single records (opening.go). Had one taken seconds, the consumer would be presumed to have an *overhead*: a
-//     cost for each response whatever its size, as a bulk insert has. It would get full responses at once.
+//  1. The *opening* sends two single records (opening.go). Had one taken seconds, that would be presumed an overhead, and the consumer
+//     would get full responses at once. Had they taken an eighth of a second, a trial would compare them with the next response.
 //  2. The next response has 16 records. The limit doubles while a response takes under half a second, so it settles at 32.
-//  3. Now and then a trial sends four times as many (trial.go). That takes four times as long, so there is no smaller overhead either.
+//  3. Now and then a *trial* sends four times as many (trial.go). That takes four times as long, so there is no overhead.
 //
-// The invariant is that pacing costs a consumer little throughput: responses grow until an overhead is an eighth of their time.
+// Two things are remembered beyond a connection, and both only change the opening: a job skips it (visits.go), and beside a consumer
+// without an overhead it needs two slow records (witnesses.go).
+//
+// The invariants are:
+//
+//   - Pacing costs a consumer little throughput: responses grow until an overhead is an eighth of their time.
+//   - A wrong overhead ends, although large responses cannot refute it. It has a *credit*, from which each response takes the time that
+//     the overhead does not explain. When that is spent, the steps begin again.
 package pace
 
 import (
@@ -37,7 +45,7 @@ const (
 	overheadShare = 8
 	// minOverhead is the overhead that responses of the time slow make up for.
 	minOverhead = slow / overheadShare
-	// overheadLife is the number of limited responses after which the overhead is measured again: large responses do not show that it has gone.
+	// overheadLife is the credit of an overhead that has been tested, in responses that take as long as they may.
 	overheadLife = 32
 )
 
@@ -63,10 +71,13 @@ type Pace struct {
 	beforeSent time.Time
 	recent     []time.Duration // the times of the last responses, oldest first
 
-	opening      opening
-	trial        trial
-	overhead     time.Duration // of a response, whatever its size; 0, or at least minOverhead
-	overheadLeft int           // limited responses until it is forgotten
+	opening opening
+	trial   trial
+	visit   visit
+
+	overhead time.Duration // 0, or at least minOverhead
+	presumed bool          // single records have shown it, not a trial
+	credit   time.Duration
 }
 
 // Sent notes a response with so many records. limited says that the limit has kept further ones out.
@@ -74,6 +85,9 @@ func (p *Pace) Sent(records int, limited bool, now time.Time) {
 	p.sent = now
 	p.records = records
 	p.limited = limited
+	if records > 0 {
+		p.visit.responses++
+	}
 }
 
 // Limit returns the limit for the response to a fetch that has arrived just now, which so many lanes share; at least 1.
@@ -85,8 +99,6 @@ func (p *Pace) Limit(now time.Time, lanes int) Limit {
 	switch {
 	case p.opening.running():
 		p.open(now.Sub(p.sent))
-	case p.records > 0 && p.opening.presumed:
-		p.checkPresumption(now.Sub(p.sent), now.Sub(p.beforeSent))
 	case p.records > 0:
 		p.measure(now.Sub(p.sent))
 	}
@@ -94,15 +106,25 @@ func (p *Pace) Limit(now time.Time, lanes int) Limit {
 		p.before, p.beforeSent = p.records, p.sent
 		p.records = 0
 	}
-	if p.opening.running() || p.opening.rechecks > 0 {
+	if p.opening.running() {
 		return Limit{Total: 1, PerLane: 1}
 	}
 	if p.overhead > 0 { // it may be paid for each lane of a response, so the lanes take turns
 		return Limit{Total: p.limit, PerLane: p.limit}
 	}
-	factor := p.trial.factor()
-	return Limit{Total: factor * p.limit, PerLane: factor * max(minRecords, (p.limit+lanes-1)/lanes)}
+	limit := p.limit
+	switch p.trial.state {
+	case enlarged:
+		limit = max(firstRecords, trialFactor*p.trial.base.records)
+	case trailing:
+		limit = p.trial.base.records
+	case waiting:
+	}
+	return Limit{Total: limit, PerLane: max(minRecords, (limit+lanes-1)/lanes)}
 }
+
+// NeedsFull reports whether a short response would cost the consumer as much as a full one: it has an overhead, or is a job.
+func (p *Pace) NeedsFull() bool { return p.overhead > 0 || p.visit.continues && p.visit.responses == 0 }
 
 // Overhead returns the consumer's time for a response whatever its size; 0 unless small responses would slow it down.
 func (p *Pace) Overhead() time.Duration { return p.overhead }
@@ -110,7 +132,7 @@ func (p *Pace) Overhead() time.Duration { return p.overhead }
 // Restart is for a further lane. Its backlog may be that of a slow key, of which one large response would take minutes.
 func (p *Pace) Restart() {
 	if p.opening.running() { // the time since the last response includes a rebalance
-		p.opening = opening{}
+		p.opening.measured = 0
 	}
 	if p.overhead == 0 && !p.trial.running() {
 		p.limit = min(p.limit, firstRecords)
@@ -125,23 +147,16 @@ func (p *Pace) measure(took time.Duration) {
 	}
 	p.recent = append(p.recent, took)
 	if p.trial.running() {
-		p.overhead = p.trial.measure(p.records, took)
-		if p.overhead > 0 {
-			p.overheadLeft = overheadLife
-			p.limit = min(trialFactor*trialFactor*p.limit, maxRecords)
+		if overhead := p.trial.measure(p.records, took); overhead > 0 {
+			p.setOverhead(overhead, min(trialFactor*trialFactor*max(p.limit, firstRecords), maxRecords))
 		}
 		return
 	}
-	if overhead := p.opening.smallOverhead(p.before, p.recent); overhead > 0 {
-		p.overhead, p.overheadLeft = overhead, overheadLife
-		p.limit = trialFactor * trialFactor * firstRecords
-		return
+	if p.overhead > 0 {
+		p.checkOverhead(took)
 	}
-	if p.wasIdle() {
+	if took < p.overhead/2 { // a client that prefetches takes its first response after a rebalance or a pause at once
 		return
-	}
-	if !p.opening.presumed {
-		p.ageOverhead(took)
 	}
 	limit := min(max(p.resized(took), minRecords), maxRecords)
 	if p.overhead == 0 {
@@ -151,20 +166,26 @@ func (p *Pace) measure(took time.Duration) {
 	p.limit = limit
 }
 
-// wasIdle reports whether only the last response has shown none of a known overhead. A client that prefetches takes its first one after a
-// rebalance or a pause at once.
-func (p *Pace) wasIdle() bool {
-	n := len(p.recent)
-	return n > 1 && p.recent[n-1] < p.overhead/2 && p.recent[n-2] >= p.overhead/2
+func (p *Pace) setOverhead(overhead time.Duration, limit int) {
+	p.overhead, p.credit, p.limit = overhead, overheadLife*overheadShare*overhead, limit
 }
 
-func (p *Pace) ageOverhead(took time.Duration) {
-	if p.limited {
-		p.overheadLeft--
-	}
-	p.overhead = min(p.overhead, took)
-	if p.overhead < minOverhead || p.overheadLeft <= 0 {
+func (p *Pace) forgetOverhead() {
+	p.overhead, p.presumed, p.limit = 0, false, min(p.limit, firstRecords)
+}
+
+// checkOverhead takes the time after the last response. That alone refutes nothing: an idle client that prefetches shows no time after a
+// single response. So the time between the last two responses counts too.
+func (p *Pace) checkOverhead(took time.Duration) {
+	p.overhead = min(p.overhead, max(took, p.sent.Sub(p.beforeSent)))
+	p.credit -= max(0, took-p.overhead)
+	switch {
+	case p.presumed && p.overhead < evidentOverhead/2:
+		p.forgetOverhead()
+	case p.overhead < minOverhead: // the limit stays: the cost was that of several lanes, which now take turns
 		p.overhead = 0
+	case p.credit <= 0:
+		p.opening = opening{doubted: true} // a client that prefetches spends the time after the first single record on this response
 	}
 }
 

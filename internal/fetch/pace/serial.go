@@ -47,11 +47,11 @@ func (c *Classifier) Fetched(now time.Time) {
 	if c.least == 0 || took < c.least {
 		c.least = took
 	}
-	switch {
-	case records < minRecords:
-	case serialShare*took < time.Duration(records)*c.least:
+	// Either response may have taken that time, so a verdict must hold for both.
+	switch most := max(c.last, c.before); {
+	case records >= minRecords && serialShare*took < time.Duration(records)*c.least:
 		c.kind = Bulk
-	default:
+	case most >= minRecords && serialShare*took >= time.Duration(most)*c.least:
 		c.kind = Serial
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// trialFactor enlarges each batch of a trial's response, so that the number of batches stays the same.
+	// trialFactor is how many times larger the response of a trial is at least than those with which it is compared.
 	trialFactor = 4
 	// baseSamples is the number of responses with whose least time a trial is compared. Beside a slow key, some of them are fast.
 	baseSamples = 3
@@ -20,7 +20,7 @@ type trialState uint8
 const (
 	waiting  trialState = iota
 	enlarged            // the next response is the large one
-	trailing            // a client that prefetches shows its time for the large response only after the next one
+	trailing            // a client that prefetches shows its time for the large response only after a further small one
 )
 
 // trial finds the part of a response's time that does not depend on its size, by one larger response.
@@ -39,11 +39,8 @@ type sample struct {
 
 func (t *trial) running() bool { return t.state != waiting }
 
-func (t *trial) factor() int {
-	if t.state == enlarged {
-		return trialFactor
-	}
-	return 1
+func (t *trial) begin(records int, took time.Duration) {
+	t.state, t.base = enlarged, sample{records, took}
 }
 
 // consider may begin a trial after a response. steady says that the limit holds the consumer back, and has stopped changing.
@@ -56,8 +53,7 @@ func (t *trial) consider(steady bool, records int, recent []time.Duration) {
 	case t.wait > 0:
 		t.wait--
 	default:
-		t.state = enlarged
-		t.base = sample{records, least}
+		t.begin(records, least)
 	}
 }
 
@@ -69,16 +65,19 @@ func (t *trial) measure(records int, took time.Duration) (overhead time.Duration
 		return 0
 	}
 	t.state = waiting
-	if t.large.records < 2*t.base.records { // the backlog is too small to tell, or to matter
+	if t.large.records < max(2*t.base.records, minRecords) { // the backlog is too small to tell, or to matter
 		return 0
 	}
-	perRecord := float64(max(t.large.took, took)-t.base.took) / float64(t.large.records-t.base.records)
-	overhead = t.base.took - time.Duration(max(perRecord, 0)*float64(t.base.records))
-	if overhead < max(minOverhead, t.base.took*2/5) {
+	// A slow key or a warm-up can lengthen any one response, but a real overhead is part of all three.
+	least, most := min(t.base.took, t.large.took, took), max(t.large.took, took)
+	overhead = least - (most-least)*time.Duration(t.base.records)/time.Duration(t.large.records-t.base.records)
+	if overhead >= max(minOverhead, least*2/5) && most <= 3*least {
+		t.backoff = 0
+		return overhead
+	}
+	if t.base.records > 1 { // a single record hides a cost for each lane of a response, so the next trial need not wait
 		t.backoff = min(max(firstBackoff, 4*t.backoff), maxBackoff)
 		t.wait = t.backoff
-		return 0
 	}
-	t.backoff = 0
-	return overhead
+	return 0
 }

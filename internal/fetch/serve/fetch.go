@@ -130,7 +130,7 @@ func (f *cachedFetch) read(maxBytes int) error {
 		f.fromCache = f.cfg.Cache.Begin(cache.Request{
 			Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: f.capCache(maxBytes), Committed: f.committed(), Room: &f.room,
 			Marker: marker, Reader: c.reader, Uncompressed: lacks, MaxLaneRecords: f.lanes.maxRecords,
-			Fill: c.pacer.pace.Overhead() > 0 || c.pacer.visit.IsJob(),
+			Fill: c.pacer.pace.NeedsFull(),
 		})
 		ctx, cancel := c.client.UntilClosed()
 		diverted, err := f.await(ctx, f.lanes.until(deadline))

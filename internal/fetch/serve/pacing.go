@@ -47,7 +47,6 @@ const (
 // pacer is the state of pacing on one connection.
 type pacer struct {
 	pace   pace.Pace
-	visit  pace.Visit
 	wholes wholePacing
 	busy   int // parts that had records to serve in the last response
 
@@ -136,7 +135,7 @@ func (f *cachedFetch) preparePace(partitions float64) {
 	}
 	for p := range f.eachPaced {
 		service.witnesses.Warn(&pacer.pace, p.Bucket.TopicID, f.arrived)
-		service.visits.Continue(&pacer.visit, &pacer.pace, pacedLane(p), p.Offset)
+		service.visits.Continue(&pacer.pace, pacedLane(p), p.Offset)
 	}
 }
 
@@ -176,11 +175,10 @@ func (f *cachedFetch) reportPaced(now time.Time) {
 			f.conn.service.witnesses.Note(&pacer.pace, p.Bucket.TopicID, now)
 		}
 		if p.LaneRecords > 0 {
-			pacer.visit.Served(pacedLane(p), p.Offset, p.Limited)
+			pacer.pace.Served(pacedLane(p), p.Offset, p.Limited)
 		}
 	}
 	limited = limited && records >= f.lanes.maxRecords/2
-	pacer.visit.Sent(records)
 	pacer.pace.Sent(records, limited, now)
 	pacer.wholes.consumer.Sent(records, limited, now)
 	if limited || f.lanes.count > 0 {
