@@ -55,7 +55,7 @@ type trial struct {
 func (t *trial) run(ctx context.Context, e *env, load func() error) error {
 	err := t.consume(ctx, e, load)
 	t.verdict = t.judge()
-	if !t.share || len(t.verdict.Lost) > 0 {
+	if t.addr != e.kafka || len(t.verdict.Lost) > 0 { // on Kafka, share groups keep no order, and handlers may overlap in a rebalance
 		err = errors.Join(err, t.verdict.Err())
 	}
 	if over := t.oversleep(); t.extraCost == nil && over > drainCost/10 {
