@@ -177,10 +177,10 @@ func (pl *Planner) reclaim(ts *topicSet) bool {
 }
 
 // Spares reports whether a member may outlast its rebalance timeout: only a move that has been called off has asked it to rebalance, and
-// it is to keep all that it holds. Kafka would have left it alone, and its removal would repeat the record that keeps it busy. pl may be
-// nil.
+// it is to keep all that it holds. Kafka would have left it alone, and its removal would repeat the record that keeps it busy. An eager
+// member that has committed since the offer is not spared, because the rebalance has stopped workers that were not busy. pl may be nil.
 func (pl *Planner) Spares(mb *Member) bool {
-	if pl == nil || mb.offer.lapsedAt == 0 || pl.isProbing() {
+	if pl == nil || mb.offer.lapsedAt == 0 || pl.isProbing() || !mb.Cooperative && mb.CommittedAt > mb.offer.at {
 		return false
 	}
 	for _, pi := range pl.group.Image.Ranges.Partitions {

@@ -117,6 +117,11 @@ func (l *Log) longPoll(now time.Duration) (w window, ok bool) {
 		float64(l.stepLag) > manySteps*l.step.records
 }
 
+// stoodBefore reports whether records have waited since before a time, without any commit.
+func (l *Log) stoodBefore(at time.Duration) bool {
+	return l.mark.at < at && l.mark.end-l.committed >= minLag && l.markFrom == l.committed
+}
+
 // Next guesses the offset of the first unprocessed record from a committed offset alone.
 func (l *Log) Next(committed int64) int64 {
 	if l.End()-committed < minLag {

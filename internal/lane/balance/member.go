@@ -132,6 +132,11 @@ func (m *member) restart(now time.Duration, r reading) {
 	m.starting, m.observed = true, false
 	m.busy, m.clock = window{}, progress.Clock{}
 	m.pending = false
+	for i, c := range m.cursors { // the logs have been followed for longer than the member
+		m.cursors[i].skipped = c.r == keyrange.Whole() && slices.ContainsFunc(m.cursors, func(o cursor) bool {
+			return o.r == c.r && c.log.stoodBefore(o.log.progress.at-LateAfter)
+		})
+	}
 }
 
 // observe measures from commit to commit, so that the result does not depend on the commit interval.
@@ -262,8 +267,13 @@ func (m *member) onTime() bool {
 	return m.delay <= OnTime+2*m.batchTime() && (m.observed || !m.pending)
 }
 
-// stalled reports whether the member hangs. It could neither give pieces back nor use further ones.
-func (m *member) stalled() bool { return m.clock.Waited > max(stallAfter, 3*m.gap) }
+// stalled reports whether the member hangs. It could neither give pieces back nor use further ones. That also holds if it has a worker for
+// each piece, and only one of them hangs: asked to rebalance, it would stop the others too. Its last commit has then moved no late piece.
+func (m *member) stalled() bool {
+	skipped := slices.ContainsFunc(m.cursors, func(c cursor) bool { return c.skipped && c.head >= 0 })
+	catchesUp := slices.ContainsFunc(m.cursors, func(c cursor) bool { return c.late && !c.skipped })
+	return skipped && !catchesUp || m.clock.Waited > max(stallAfter, 3*m.gap)
+}
 
 // rated reports whether the member has a rate that it has not outdone since.
 func (m *member) rated() bool { return m.rate > 0 && m.easy.rate() <= 1.25*m.rate }
