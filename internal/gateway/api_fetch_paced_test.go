@@ -157,6 +157,7 @@ func TestPartitionsThatAreHandledInParallelDoNotWaitForAnOlderOne(t *testing.T) 
 		"whole":            {[]int32{0, 1}, 20 * time.Millisecond},
 		"whole, very slow": {[]int32{0, 1}, 300 * time.Millisecond},
 		"in lanes":         {[]int32{100, 101, 102, 103}, 20 * time.Millisecond},
+		"one and a half":   {[]int32{100, 101, 102}, 20 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

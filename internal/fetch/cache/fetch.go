@@ -126,7 +126,7 @@ func (c *Cache) Begin(req Request) *Fetch {
 			p.log = f.logOf(p)
 		}
 	}
-	shareLimits(f.Parts)
+	addUpLanes(f.Parts)
 	f.pools = poolsOf(f.Parts)
 	f.quiet = f.allQuiet()
 	return f

@@ -108,7 +108,7 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 // leaves a small rest unused: it may pay for each lane of a response as for a full batch.
 func (l *logCache) laneRoom(p *Part, limit limits) int {
 	one := l.kafkaBytes(p)
-	if rest := p.limitsShared*one - limit.laneBytesTaken; !limit.fill || rest >= one/4 {
+	if rest := p.limitsShared()*one - limit.laneBytesTaken; !limit.fill || rest >= one/4 {
 		return min(rest, one)
 	}
 	return 0
@@ -123,9 +123,12 @@ func (l *logCache) kafkaBytes(p *Part) int {
 	return int(float64(stored) * float64(l.sizes.plain) / float64(max(l.sizes.stored, 1)))
 }
 
-// shareLimits sets the limitsShared of the lanes. Together those of a topic get no more records than Kafka fits into the limit of one
-// partition, or a poll would be longer than any on Kafka. Lanes that add up to several whole partitions get the limits of so many.
-func shareLimits(parts []Part) {
+// limitsShared returns the multiple of MaxBytes that a lane shares with the others of its topic. Together they get no more records than
+// Kafka fits into the limits of the partitions that they add up to, or a poll would be longer than any on Kafka.
+func (p *Part) limitsShared() int { return max(int(p.partitions), 1) }
+
+// addUpLanes sets the partitions of the parts.
+func addUpLanes(parts []Part) {
 	slots := make(map[[16]byte]uint64)
 	for i := range parts {
 		if p := &parts[i]; p.Lane != nil {
@@ -133,7 +136,7 @@ func shareLimits(parts []Part) {
 		}
 	}
 	for i := range parts {
-		parts[i].limitsShared = int(max(slots[parts[i].Bucket.TopicID]/keyrange.Whole().Size(), 1))
+		parts[i].partitions = float64(slots[parts[i].Bucket.TopicID]) / float64(keyrange.Whole().Size())
 	}
 }
 

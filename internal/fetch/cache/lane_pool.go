@@ -17,7 +17,7 @@ import (
 //   - Only a lane that can be served now keeps others waiting, or one whose next records are being read.
 //   - The lanes of a log wait for one read in each fetch, since a quiet lane may need any number. Those of other logs wait for it at most
 //     recordsWait, since its leader may be slow.
-//   - Lanes that add up to two partitions or more have a pool for each log. On Kafka their consumer could handle so many in parallel.
+//   - Lanes that add up to more than a partition have a pool for each log. On Kafka their consumer could handle several in parallel.
 //   - Timestamps are the producers' and may be wrong. They decide only the order of partitions, and a lane that is Due never yields.
 
 // poolSteps is the number of steps in a full response. A lane gets ahead of the others by at most one step.
@@ -48,7 +48,7 @@ type pooledLane struct {
 	sharedRoom int
 }
 
-// poolsOf needs the logs of the parts, and their limitsShared.
+// poolsOf needs the logs of the parts, and their partitions.
 func poolsOf(parts []Part) (pools []pool) {
 	for i := range parts {
 		p := &parts[i]
@@ -61,7 +61,7 @@ func poolsOf(parts []Part) (pools []pool) {
 		}
 		j := slices.IndexFunc(pools, func(o pool) bool {
 			first := o[0].lanes[0]
-			return first.log == p.log || first.Bucket.TopicID == p.Bucket.TopicID && p.limitsShared == 1
+			return first.log == p.log || first.Bucket.TopicID == p.Bucket.TopicID && p.partitions <= 1
 		})
 		if j < 0 {
 			j, pools = len(pools), append(pools, nil)
@@ -199,7 +199,7 @@ func (p *pooledLane) locate(total limits, now time.Time) {
 		return
 	}
 	p.logEnd, p.readSince = b.end, time.Time{}
-	p.shrinks, p.sharedRoom = state.expectedShrinking(total), p.limitsShared*l.kafkaBytes(p.Part)
+	p.shrinks, p.sharedRoom = state.expectedShrinking(total), p.limitsShared()*l.kafkaBytes(p.Part)
 	if s := l.buckets[0].find(p.next, l.readAfter(now)); s != nil && s.memory != nil {
 		p.index, p.indexEnd = s.index, s.next
 	} else if r := l.reads[p.next]; r != nil {

@@ -40,8 +40,8 @@ type Part struct {
 	idleAt *read // the last one with which it has waited for a record
 	// maxRecords is Lane.MaxRecords, or the lane's part of a pool; 0: it yields.
 	maxRecords int
-	// limitsShared is the multiple of MaxBytes that a lane shares with the others of its topic.
-	limitsShared int
+	// partitions is the sum of the fetch's lanes of this topic.
+	partitions float64
 	// furthest is the highest offset that a result of this fetch has reached.
 	furthest int64
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.

@@ -25,7 +25,8 @@ import (
 // The invariants are:
 //
 //   - Pacing only delays records, and never changes their order within a lane or a partition.
-//   - A part that has caught up does not wait for the backlog of another, and no topic waits for another.
+//   - A part that has caught up is served without a wait for the backlog of another, and no topic waits for another. It may still wait in
+//     the queue of a client that prefetches.
 //   - A whole partition gets its share of each response, as on Kafka: its consumer may have a worker for each partition.
 //   - A part that its client fetches again does not hold the others back: it may stay the oldest for ever.
 
