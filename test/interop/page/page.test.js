@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { complaints, inspect, launch, openTab, quick } from "./browser.js";
 import { bin, paste, run, scratch, start, startCluster, startDev, stopAll } from "./processes.js";
 
@@ -254,14 +255,14 @@ describe("the page", () => {
   test("draws lanes, and says why a member gets none", async () => {
     for (const group of ["shipping", "mixed"]) await run("coordinatord", "lanes", "enable", group, "--bootstrap", target.bootstrap);
     for (const group of ["shipping", "mixed"]) await runClient("commit", "orders", "0", group);
-    // The producer of orders has franz-go's default client id.
-    const consumers = [1, 2, 3].flatMap((n) => [startClient("consume", "orders", "shipping", `shipping-${n}`), startClient("consume", "orders", "mixed", "kgo")]);
+    // Four members need lanes of both partitions. The producer of orders has franz-go's default client id.
+    const consumers = [1, 2, 3, 4].flatMap((n) => [startClient("consume", "orders", "shipping", `shipping-${n}`), startClient("consume", "orders", "mixed", "kgo")]);
     await link("Groups").click();
-    await sees("tr", /shippingStable guardedlanes 3/);
+    await sees("tr", /shippingStable guardedlanes 4/);
     await openGroup("shipping");
     await sees(".tiles", /Lanes\d+in \d partition/);
     await sees("[aria-label=Lanes] .owner", /^1\d\d/);
-    for (const n of [1, 2, 3]) await sees("tr", new RegExp(`shipping-${n}.*orders: \\S+ \\(lanes? 1\\d\\d`));
+    for (const n of [1, 2, 3, 4]) await sees("tr", new RegExp(`shipping-${n}.*orders: \\S+ \\(lanes? 1\\d\\d`));
     const member = await page.locator("tr", { hasText: /shipping-1.*orders: / }).textContent();
     assert.equal(member?.match(/shipping-1-/g)?.length, 1, "a member's id is shown once");
     await page.screenshot({ path: join(bin, "screenshots", "page.png"), caret: "initial" });
@@ -343,6 +344,60 @@ describe("the page", () => {
     await sees("tr", /wwwEmptyclassic/);
     await inspectPaused("names");
     worker.kill();
+  });
+
+  // The daemon's clock for stalls cannot be hastened, so these groups start together, and each test waits while the others' time passes.
+  describe("raises an alarm only where a record waits in vain", () => {
+    const alarm = /Stuck for|[Ss]talled:/;
+    /** @type {ReturnType<typeof start>[]} */
+    const consumers = [];
+    /** The seconds of the first duration in a text, rounded down. @param {string | null} text */
+    const secondsIn = (text) => {
+      const [, n, unit] = String(text).match(/(\d+) (s|min)\b/) ?? [];
+      return unit === "min" ? 60 * Number(n) : Number(n);
+    };
+
+    before(async () => {
+      await Promise.all(["letters", "invoices"].map((topic) => runClient("topic", topic, "1")));
+      await Promise.all([runClient("fill", "letters", "10", "10"), runClient("fill", "invoices", "10", "0")]);
+      await Promise.all([runClient("commit", "orders", "0", "parking"), runClient("commit", "letters", "0", "quiet")]);
+      for (const group of ["parking", "quiet"]) await run("coordinatord", "lanes", "enable", group, "--bootstrap", target.bootstrap);
+      consumers.push(startClient("hang", "invoices", "hanging", "hanging", "customer-9"));
+      for (const n of [1, 2, 3]) {
+        consumers.push(startClient("consume", "orders", "parking", `parking-${n}`), startClient("hang", "letters", "quiet", `quiet-${n}`, "customer-0"));
+      }
+    });
+
+    after(() => consumers.forEach((consumer) => consumer.kill()));
+
+    test("shows only the park while all other keys go on", async () => {
+      await page.goto(`${target.url}#group?name=parking`);
+      await sees(".tiles", /Lanes\d+in \d partition/);
+      await run("coordinatord", "keys", "park", "parking", "--key", "customer-7", "--bootstrap", target.bootstrap);
+      await sees(".notice", "1 key parked");
+      const age = page.locator("[aria-label='Parked keys'] [data-label=Parked]");
+      while (secondsIn(await age.textContent()) < 45) { // longer than the page takes to name a stall
+        assert.deepEqual(await page.locator(".notice", { hasText: alarm }).allTextContents(), []);
+        await sleep(500);
+      }
+      await sees("[aria-label='Parked keys'] [data-label=Waiting]", /[1-9]/);
+    });
+
+    test("does not count the quiet time before a record", async () => {
+      await page.goto(`${target.url}#group?name=quiet`);
+      await sees(".tiles", /Lag0records.*Lanes\d+in 1 partition/);
+      const began = performance.now();
+      await runClient("fill", "letters", "1", "0");
+      const text = await page.locator(".notice", { hasText: alarm }).first().textContent();
+      assert(secondsIn(text) <= Math.ceil((performance.now() - began) / 1000), `the stall is older than its record: ${text}`);
+    });
+
+    test("lists a consumer that hangs at the last record", async () => {
+      await page.goto(`${target.url}#group?name=hanging`);
+      await sees(".notice", /[Ss]talled:.*invoices-0 has stood at offset 9/);
+      await page.goto(`${target.url}#groups?problems=hanging`);
+      await sees("[aria-label='Needs attention'] li", /hanging.*invoices\/0 has stood at offset 9/);
+    });
   });
 
   test("says what does not exist", async () => {

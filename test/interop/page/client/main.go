@@ -7,6 +7,7 @@
 //	client BOOTSTRAP produce TOPIC                     produces 100 records a second
 //	client BOOTSTRAP fill TOPIC COUNT HOT              produces COUNT records, the first HOT of them with one key
 //	client BOOTSTRAP consume TOPIC GROUP NAME          is a plain consumer
+//	client BOOTSTRAP hang TOPIC GROUP NAME BAD-KEY     is a plain consumer that hangs at one key
 //	client BOOTSTRAP match REGEX GROUP                 subscribes by regex, with the consumer protocol
 //	client BOOTSTRAP stream TOPIC GROUP NAME           is a stream thread whose warm-ups never finish
 //	client BOOTSTRAP work TOPIC GROUP NAME FAILING-KEY is a range member with three workers
@@ -56,6 +57,8 @@ func run(ctx context.Context, brokers []string, role, topic string, args []strin
 		return consume(ctx, kgo.SeedBrokers(brokers...), kgo.ConsumeRegex(), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(args[0]), kgo.ServerSideBalancer())
 	case role == "consume" && len(args) == 2:
 		return consume(ctx, kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(args[0]), kgo.ClientID(args[1]))
+	case role == "hang" && len(args) == 3:
+		return hang(ctx, args[2], kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(args[0]), kgo.ClientID(args[1]))
 	}
 	// Under this name the daemon cannot tell a producer from a consumer with the same client id.
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.SoftwareNameAndVersion("kafka-python", "1"))
@@ -186,6 +189,25 @@ func consume(ctx context.Context, opts ...kgo.Opt) error {
 	defer client.Close()
 	for ctx.Err() == nil {
 		client.PollFetches(ctx)
+	}
+	return nil
+}
+
+func hang(ctx context.Context, badKey string, opts ...kgo.Opt) error {
+	client, err := kgo.NewClient(append(opts, kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for ctx.Err() == nil {
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			if string(r.Key) == badKey {
+				<-ctx.Done()
+			}
+			if ctx.Err() == nil {
+				client.MarkCommitRecords(r)
+			}
+		})
 	}
 	return nil
 }
