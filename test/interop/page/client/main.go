@@ -131,6 +131,7 @@ func createGroups(brokers []string, topic, prefix, count string) error {
 				return err
 			}
 			defer conn.Close()
+			conn.Retry, conn.Patience = true, 2*time.Minute // a busy machine may cause an election meanwhile
 			for i := first; i < n && err == nil; i += connections {
 				err = commitOn(conn, load.CommitRequest(fmt.Sprintf("%s%05d", prefix, i), topic, 1, 0))
 			}
