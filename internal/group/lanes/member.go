@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/trust"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -19,10 +19,12 @@ type Member struct {
 	reminder     reminder
 	turns        turns
 	offer        offer
-	busy         trust.Busy[partitionRange]
-	noLanes      string        // why a plain member gets no lanes
-	fetchedLanes bool          // this leader has seen it fetch a lane
-	nearedHoldAt time.Duration // when one of its lanes last advanced towards the hold of a [levelling]
+	sinceBusy    *progress.Clock // see [Member.unexcused]; nil: it has never been busy
+	neglect      progress.Clock  // runs while it leaves a lane with a backlog unfetched, under any lease
+	neglects     bool            // it did so at the last step
+	noLanes      string          // why a plain member gets no lanes
+	fetchedLanes bool            // this leader has seen it fetch a lane
+	nearedHoldAt time.Duration   // when one of its lanes last advanced towards the hold of a [levelling]
 }
 
 // partitionRange is a lane or a whole partition.

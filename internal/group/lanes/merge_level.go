@@ -95,7 +95,7 @@ func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 	wasStalled := v.stalled
 	still := mg.watcher.servedSince(cmp.Or(v.slowest.key, m.keys[0]), v.movedAt)
 	if mb := mg.memberOf(v.slowest); mb != nil {
-		still = mb.busy.Unexcused(mg.leader.Now, still)
+		still = mb.unexcused(still)
 	}
 	v.stalled = still >= stalledAfter+m.slack || v.lifts > quickLifts
 	if v.stalled && !wasStalled {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -55,7 +56,7 @@ func (ws *Watcher) servedSince(key layout.Key, from time.Duration) time.Duration
 // excuseOwner puts off the warnings about the owner of a lane: a client waits for a silent daemon until its request times out.
 func (ws *Watcher) excuseOwner(pi *image.PartitionImage, r keyrange.Range) {
 	if mb := ws.host.Owner(pi.SoleOwner(r).Worker); mb != nil {
-		mb.busy.Excuse(ws.leader.Now)
+		mb.sinceBusy = new(progress.Clock)
 	}
 }
 

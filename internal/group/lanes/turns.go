@@ -91,7 +91,7 @@ func (pl *Planner) beginTurns() {
 			patience = fetchPause
 		}
 		if mb.turns.running == nil && pl.leader.Now >= mb.turns.notBefore && !slices.Contains(due, mb) &&
-			mb.busy.Unexcused(pl.leader.Now, pl.unreadFor(h)) >= patience {
+			mb.unexcused(pl.unreadFor(h)) >= patience {
 			due = append(due, mb)
 		}
 	}

@@ -12,17 +12,21 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // This file gathers the facts by which package trust judges a split group, and replicates its memory.
 
-// fetchPause is the longest time without a fetch in which a member still counts as fetching.
-const fetchPause = 15 * time.Second
-
-// regrantPatience is the least time for a first fetch, however long the member has left the lane unfetched before its rejoin.
-const regrantPatience = 5 * time.Second
+const (
+	// fetchPause is the longest time without a fetch in which a member still counts as fetching.
+	fetchPause = 15 * time.Second
+	// regrantPatience is the least time for a first fetch, however long the member has left the lane unfetched before its rejoin.
+	regrantPatience = 5 * time.Second
+	// backlogAge is how long a record must have waited to count as a backlog, rather than as the rest of a poll.
+	backlogAge = 5 * time.Second
+)
 
 // Watchdog judges how the application copes with lanes, and keeps the findings that limit them.
 type Watchdog struct {
@@ -36,8 +40,10 @@ type Watchdog struct {
 	unstored bool         // the image may never get the present memory
 	splits   map[layout.Key]*split
 	merged   map[layout.Key]*merged
-	backlog  bool          // a watched partition had an unprocessed record when the group was last seen whole
-	movingAt time.Duration // when a lane last made progress, or no member was fetching beyond an unprocessed record
+	old      map[layout.Key]progress.Backlog // by the log ends that came with commits
+	tickedAt time.Duration                   // of the members' clocks
+	backlog  bool                            // a watched partition had an unprocessed record when the group was last seen whole
+	movingAt time.Duration                   // when a lane last made progress, or no member was fetching beyond an unprocessed record
 	// The first and the last commit since the last progress that left a lane where it was, although its member had fetched beyond. 0: none.
 	stuckFrom, stuckAt time.Duration
 
@@ -51,7 +57,6 @@ type split struct {
 	first     *keyrange.Range // the first lane that a commit has moved forward; nil: none
 	inherited bool            // it was split before this leader followed it, so first says nothing of the past
 	resumed   map[keyrange.Range]resumption
-	neglected map[keyrange.Range]neglect        // has no entry without a time
 	moved     map[keyrange.Range]keyrange.Lease // under which a commit has last moved the lane forward
 	cut       []uint32                          // has all ranges of the maps; nil: not known
 }
@@ -64,36 +69,6 @@ func (s *split) followCut(pi *image.PartitionImage) {
 	s.cut = slices.Clone(pi.Lanes.Starts)
 	maps.DeleteFunc(s.resumed, func(r keyrange.Range, _ resumption) bool { return pi.LaneAt(r.Lo) != r })
 	maps.DeleteFunc(s.moved, func(r keyrange.Range, _ keyrange.Lease) bool { return pi.LaneAt(r.Lo) != r })
-	maps.DeleteFunc(s.neglected, func(r keyrange.Range, _ neglect) bool { return pi.LaneAt(r.Lo) != r })
-}
-
-// neglect is how long a member has left a lane's record at the offset next unfetched: under its present lease, and under earlier ones.
-type neglect struct {
-	owner            *Member
-	lease            keyrange.Lease
-	next             int64
-	present, earlier time.Duration
-}
-
-// addNeglect takes the time for which a lane is unfetched under its present lease, and returns the sum for all leases of its member.
-func (s *split) addNeglect(h heldLane, idle time.Duration) time.Duration {
-	if idle == 0 && len(s.neglected) == 0 {
-		return 0
-	}
-	n, lease := s.neglected[h.Range], h.pi.SoleOwner(h.Range).Lease
-	switch {
-	case n.owner != h.owner || n.next != h.Next.Offset || h.owner.fetchedLanes:
-		n = neglect{owner: h.owner, next: h.Next.Offset}
-	case n.lease != lease:
-		n.earlier += n.present
-	}
-	n.lease, n.present = lease, idle
-	if n.earlier == 0 && n.present == 0 {
-		delete(s.neglected, h.Range)
-	} else {
-		s.neglected[h.Range] = n
-	}
-	return n.earlier + n.present
 }
 
 // resumption is the first OffsetFetch for a lane under a lease.
@@ -106,6 +81,7 @@ type resumption struct {
 func (wd *Watchdog) loadMemory() {
 	wd.memory, wd.movingAt = wd.leader.Durable.LaneTrust(wd.group.Name), wd.leader.Now
 	wd.splits, wd.merged = make(map[layout.Key]*split), make(map[layout.Key]*merged)
+	wd.old = make(map[layout.Key]progress.Backlog)
 	for _, k := range wd.memory.Kept {
 		wd.findings = append(wd.findings, wd.effective(k.Finding))
 	}
@@ -139,6 +115,15 @@ func (wd *Watchdog) storeMemory() {
 
 // step takes the watchdog a step further.
 func (wd *Watchdog) step() {
+	for _, mb := range wd.host.Members() {
+		if mb.sinceBusy != nil {
+			mb.sinceBusy.Tick(wd.leader.Now-wd.tickedAt, progress.Look{Owed: true})
+		}
+		mb.neglect.Tick(wd.leader.Now-wd.tickedAt, progress.Look{Owed: mb.neglects})
+		mb.neglects = false
+	}
+	wd.tickedAt = wd.leader.Now
+	maps.DeleteFunc(wd.old, func(key layout.Key, _ progress.Backlog) bool { return wd.partitionOf(key) == nil })
 	if !wd.mode.Enabled() {
 		return
 	}
@@ -159,7 +144,7 @@ func (wd *Watchdog) splitOf(pi *image.PartitionImage) *split {
 	s := wd.splits[layout.KeyOf(pi)]
 	if s == nil {
 		bound, _ := pi.Frontier.High(keyrange.Whole())
-		s = &split{committed: bound.Offset, moved: make(map[keyrange.Range]keyrange.Lease), resumed: make(map[keyrange.Range]resumption), neglected: make(map[keyrange.Range]neglect)}
+		s = &split{committed: bound.Offset, moved: make(map[keyrange.Range]keyrange.Lease), resumed: make(map[keyrange.Range]resumption)}
 		wd.splits[layout.KeyOf(pi)] = s
 	}
 	return s
@@ -177,7 +162,7 @@ func (wd *Watchdog) NoteCommit(mb *Member, r *image.RangeCommit) {
 			key := layout.NewKey(t.Name, id, p.Partition)
 			pi, whole := wd.partitionOf(key), p.Form == image.CommitPlain
 			if whole && pi != nil && p.Position.Offset > pi.Frontier.LowWatermark().Offset && wd.host.HoldsWhole(mb, key) {
-				mb.busy.Advanced(wd.leader.Now, partitionRange{key, keyrange.Whole()}, p.Position.Offset, p.End)
+				wd.noteProgress(mb, key, p.Position.Offset, p.End)
 			}
 			switch {
 			case !wd.mode.Enabled(): // the way back needs no more
@@ -208,7 +193,7 @@ func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyr
 		}
 		return
 	}
-	mb.busy.Advanced(wd.leader.Now, partitionRange{layout.KeyOf(pi), e.Range}, e.Position.Offset, end)
+	wd.noteProgress(mb, layout.KeyOf(pi), e.Position.Offset, end)
 	wd.stuckFrom, wd.stuckAt = 0, 0
 	s := wd.splitOf(pi)
 	if s.first == nil {
@@ -218,6 +203,23 @@ func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyr
 	s.moved[e.Range] = pi.SoleOwner(e.Range).Lease
 	wd.movingAt = wd.leader.Now
 	wd.memory.Progressed(s.first.Overlap(e.Range).Empty())
+}
+
+// noteProgress takes a commit that moves a partition or a lane forward. end is a recent log end offset, or negative.
+func (wd *Watchdog) noteProgress(mb *Member, key layout.Key, offset, end int64) {
+	if wd.old[key] = wd.old[key].Noted(wd.leader.Now, end, backlogAge); wd.old[key].Has(offset) {
+		mb.sinceBusy = new(progress.Clock)
+	}
+}
+
+// unexcused returns the part of a wait for the member that has passed since it last worked through a backlog, or all of a wait that has
+// reached [trust.LongPatience]. One fetch can be minutes of work, and many clients neglect their other lanes meanwhile. That is no reason
+// to warn of them. Remedies do not wait, since a member with a backlog may also be unable to see its lanes.
+func (mb *Member) unexcused(wait time.Duration) time.Duration {
+	if mb.sinceBusy == nil || wait >= trust.LongPatience {
+		return wait
+	}
+	return min(wait, mb.sinceBusy.Waited)
 }
 
 // LaneResumed notes that the offset of a lane was fetched. Clients do that after the application's handler of the assignment has returned.
@@ -330,8 +332,9 @@ func (wd *Watchdog) unfetched(held []heldLane) (out []trust.Unfetched) {
 	moved := slices.ContainsFunc(wd.memory.Kept, func(k trust.Kept) bool { return k.Cause == lane.CauseUnfetched && k.Member != "" })
 	for _, h := range held {
 		idle := wd.unfetchedFor(h)
-		if sum := h.split.addNeglect(h, idle); moved && idle >= regrantPatience {
-			idle = sum // moving one member's lanes makes eager members rejoin, which must not begin their time anew
+		h.owner.neglects = h.owner.neglects || idle > 0
+		if moved && idle >= regrantPatience && !h.owner.fetchedLanes {
+			idle = max(idle, h.owner.neglect.Waited) // moving one member's lanes makes eager members rejoin, which must not begin their time anew
 		}
 		if idle < trust.MinPatience || h.owner.noLanes != "" || h.owner.turns.running != nil ||
 			slices.ContainsFunc(out, func(u trust.Unfetched) bool { return u.Member == h.owner.ID }) {
@@ -344,7 +347,7 @@ func (wd *Watchdog) unfetched(held []heldLane) (out []trust.Unfetched) {
 		}
 		number, _ := NumberOf(wd.group, layout.KeyOf(h.pi), h.Range)
 		out = append(out, trust.Unfetched{
-			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: h.owner.busy.Unexcused(wd.leader.Now, idle) < trust.MinPatience,
+			Topic: h.pi.Topic, Member: h.owner.ID, For: idle, Busy: h.owner.unexcused(idle) < trust.MinPatience,
 			Evidence: clientText(h.owner) + " did not fetch lane " + strconv.Itoa(int(number)) + " of " + layout.KeyOf(h.pi).String(),
 			// A member that can fetch lanes may have paused this one for a reason, or still have the pause of a former grant.
 			Movable: taker && (!h.owner.fetchedLanes || fetchesOthers && idle >= 4*trust.MinPatience),

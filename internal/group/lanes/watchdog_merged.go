@@ -86,7 +86,7 @@ func (wd *Watchdog) followMerge(key layout.Key, m *merged) bool {
 		return b.Pending || wd.leader.Now-r.GrantedAt < mergedWatch
 	case b.Pending && min(r.Idle, b.Age) >= mergedPatience:
 		m.stalled = true
-		if owner.busy.Unexcused(wd.leader.Now, min(r.Idle, b.Age)) < mergedPatience {
+		if owner.unexcused(min(r.Idle, b.Age)) < mergedPatience {
 			break
 		}
 		wd.keep(lane.Finding{

@@ -50,7 +50,7 @@ type logState struct {
 func (l *logState) take(a *Answer, now, after time.Duration) {
 	l.start, l.end = a.Start, a.End
 	l.answeredAt, l.took = now, a.Took
-	l.backlog.Note(now, a.End, after/2)
+	l.backlog = l.backlog.Noted(now, a.End, after/2)
 }
 
 func (r *rest) restart(now time.Duration) {

@@ -1,7 +1,7 @@
 // Package progress has the clock that says for how long a lane has made no progress. It is pure.
 //
-// The status, the alerts on it and the web page (package stall), the probe and the balancer each keep a [Clock] for what they watch, and
-// differ only in the time after which they act. A whole partition counts as one lane.
+// The status, the alerts on it and the web page (package stall), the probe, the balancer and the watchdog each keep a [Clock] for what they
+// watch, and differ only in the time after which they act. A whole partition counts as one lane.
 //
 // For example, a librdkafka consumer prefetches two minutes of work for each of two lanes, and processes them one after the other. The
 // second lane has no commit for two minutes, but its clock stays at 0, because its member works through the backlog of the first. Had the
@@ -25,13 +25,16 @@ type Look struct {
 	Balks bool // it retries, pauses or has passed over this lane
 }
 
+// Resets reports whether the look sets a clock back to 0.
+func (l Look) Resets() bool { return l.Moved || l.Busy && !l.Balks }
+
 // Clock is the time for which a lane has made no progress. The zero value is that of a new lane.
 type Clock struct{ Waited time.Duration }
 
 // Tick takes a look, and the time since the one before.
 func (c *Clock) Tick(elapsed time.Duration, l Look) {
 	switch {
-	case l.Moved, l.Busy && !l.Balks:
+	case l.Resets():
 		c.Waited = 0
 	case l.Owed:
 		c.Waited += elapsed
@@ -45,11 +48,12 @@ type Backlog struct {
 	nextAt    time.Duration
 }
 
-// Note takes the log end offset. Records are old once they have been there for a time.
-func (b *Backlog) Note(now time.Duration, end int64, old time.Duration) {
-	if now-b.nextAt >= old {
-		*b = Backlog{end: b.next, next: end, nextAt: now}
+// Noted returns the backlog after a look at the log end offset. Records are old once they have been there for a time.
+func (b Backlog) Noted(now time.Duration, end int64, old time.Duration) Backlog {
+	if now-b.nextAt < old {
+		return b
 	}
+	return Backlog{end: b.next, next: end, nextAt: now}
 }
 
 // Has reports whether old records follow a committed offset. It allows for a transaction marker after the last record.

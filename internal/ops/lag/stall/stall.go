@@ -10,8 +10,10 @@
 //  2. It lets the head's [progress.Clock] tick, and counts how often the group has started anew.
 //  3. It marks the head as stalled once the clock has reached [Patience], or the members have crashed at it.
 //
-// The evidence belongs to the record, and never to a member or a generation, so it outlasts rebalances and restarts. Only progress at that
-// place ends a stall.
+// The invariants are:
+//
+//   - The evidence belongs to the record, and never to a member or a generation, so it outlasts rebalances and restarts.
+//   - Only progress at that place ends a stall. An outage of Kafka neither proves nor ends one.
 package stall
 
 import (
@@ -106,8 +108,7 @@ type Stall struct {
 // rest is the history of a head.
 type rest struct {
 	Head
-	since   time.Time
-	busyAt  time.Time // when it last waited for another backlog of its reader; else since
+	since   time.Time // when it became the head, or its clock was last set back
 	due     time.Time // since when a commit is owed; zero: that is not sure
 	clock   progress.Clock
 	met     bool // whether the group has had members since then
@@ -177,11 +178,9 @@ func (w *Watch) Next(f *Facts) *Watch {
 			continue
 		}
 		partition := progress.Partition{Topic: h.Topic, Number: h.Partition}
-		backlog := w.backlogs[partition]
-		backlog.Note(time.Duration(f.Now.UnixNano()), h.End, suspectAfter/3)
-		next.backlogs[partition] = backlog
+		next.backlogs[partition] = w.backlogs[partition].Noted(time.Duration(f.Now.UnixNano()), h.End, suspectAfter/3)
 		_, rested := before[h.Place]
-		busy[h.Reader.Member] = busy[h.Reader.Member] || !rested && backlog.Has(h.Offset)
+		busy[h.Reader.Member] = busy[h.Reader.Member] || !rested && next.backlogs[partition].Has(h.Offset)
 	}
 	for _, h := range f.Heads {
 		next.rests = append(next.rests, next.follow(before[h.Place], h, &w.last, busy[h.Reader.Member]))
@@ -192,20 +191,20 @@ func (w *Watch) Next(f *Facts) *Watch {
 // follow adds the last measurement to a rest, which is zero for a new head. busy is for [progress.Look].
 func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 	f := &w.last
-	r.since = cmp.Or(r.since, f.Now)
-	if r.busyAt.IsZero() || busy && !h.Reader.Balks {
-		r.busyAt = f.Now
+	// Behind a last record, only the new one is certainly owed.
+	if r.since.IsZero() || r.Evidence == Last && h.Evidence != Last && h.Evidence != Unsubscribed && w.habit != commitsNext {
+		r = rest{since: f.Now, met: r.met, stalled: r.stalled}
 	}
 	if h.Evidence == Unsubscribed && r.stalled && f.Lost { // its only reader has timed out
 		return r
 	}
 	if h.Evidence == Unsubscribed || r.Evidence == Unsubscribed && f.Members == 0 {
 		h.Evidence = Unsubscribed
-		return rest{Head: h, since: r.since, busyAt: r.since}
+		return rest{Head: h, since: r.since}
 	}
-	if r.Evidence == Last && h.Evidence != Last && w.habit != commitsNext { // only the new record is certainly owed
-		r.due, r.clock = time.Time{}, progress.Clock{}
-		r.busyAt, r.starts = f.Now, 0
+	look := progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken}
+	if look.Resets() && !r.stalled {
+		r.since = f.Now
 	}
 	r.Head = h
 	if w.habit == unknown && h.Evidence == Last && f.Members > 0 && f.Now.Sub(r.since) >= suspectAfter {
@@ -220,7 +219,7 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 	case r.due.IsZero():
 		return r
 	case f.Members > 0 && before.Members > 0:
-		r.clock.Tick(f.Now.Sub(before.Now), progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken})
+		r.clock.Tick(f.Now.Sub(before.Now), look)
 	case f.Joins != before.Joins:
 		r.starts++
 	}
@@ -248,7 +247,7 @@ func (w *Watch) Suspects() []Stall {
 			tried = w.last.Now
 		}
 		healthy := w.last.Members > 0 && (r.Evidence == Last && w.habit == commitsLast || r.Evidence == Unsubscribed && !w.last.Lost)
-		return r.stalled || !healthy && tried.Sub(r.busyAt) >= suspectAfter
+		return r.stalled || !healthy && tried.Sub(r.since) >= suspectAfter
 	})
 }
 

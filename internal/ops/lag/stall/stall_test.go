@@ -11,8 +11,8 @@ import (
 
 func TestAPartitionWithoutACommitIsTheLastSuspect(t *testing.T) {
 	w := Watch{last: Facts{Now: time.Unix(1000, 0), Members: 1}, rests: []rest{
-		{Place: Place{"t", 0, -1}, since: time.Unix(1, 0), busyAt: time.Unix(1, 0)},
-		{Place: Place{"t", 1, 7}, since: time.Unix(900, 0), busyAt: time.Unix(900, 0)},
+		{Place: Place{"t", 0, -1}, since: time.Unix(1, 0)},
+		{Place: Place{"t", 1, 7}, since: time.Unix(900, 0)},
 	}}
 	stalls := w.Suspects()
 	require.Len(t, stalls, 2)
