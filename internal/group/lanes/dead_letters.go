@@ -107,7 +107,7 @@ func (pl *Planner) showsProducers(mb *Member, topic string, number int32) bool {
 // awaitsProducers returns the time until which a producer beside a member may lack the number of a lane that the member is to get; 0 if none
 // does.
 func (pl *Planner) awaitsProducers(mb *Member, l partitionRange) (until time.Duration) {
-	if !pl.leader.Config.Reached(version.V2) || !pl.serves() || pl.isInCut(l) && pl.holdsLane(mb, l) { // a part of its lane has another number
+	if !pl.leader.Config.Reached(version.V2) || !pl.serves() || pl.isInCut(l) && pl.hasLanes(l.key) && pl.holdsPiece(mb, l) { // a part of its lane has another number
 		return 0
 	}
 	topic := l.key.Topic

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
@@ -398,11 +397,8 @@ func (mg *merger) levelLanes(key layout.Key, pi *image.PartitionImage) (spread i
 		if level || to.Offset >= high.Offset || plant.MergeAboveLowest {
 			to = high
 		}
-		if exact && to.Offset > b.From {
-			mg.lanes.Marks.Of(mg.group.Name, kind.PlaceOf(pi, b.Range)).AdvancedTo(to.Offset)
-		}
 		spread = max(spread, high.Offset-to.Offset)
-		mg.host.QueueChange(layout.AdvanceOf(key, &b, to))
+		mg.watcher.advance(pi, &b, to)
 	}
 	return spread
 }

@@ -80,23 +80,10 @@ func (pl *Planner) hasPledged(mb *Member) bool {
 	return mb.offer.pledge != nil && !pl.holdsPiece(mb, *mb.offer.pledge)
 }
 
-// demandPledges takes the pledges out of the target, and the pieces that wait for them.
-func (pl *Planner) demandPledges(p *layout.Plan) {
-	for _, mb := range pl.host.Members() {
-		if pl.hasPledged(mb) || !pl.balances() || pl.isProbing() {
-			mb.offer.pledge = nil
-		}
-		pledge := mb.offer.pledge
-		for i := 0; pledge != nil && i < len(p.Parts); i++ {
-			p.Pieces[i] = slices.Clone(p.Pieces[i]) // joined partitions share theirs
-			for k, piece := range p.Pieces[i] {
-				pledged := p.Parts[i] == pledge.key && !pledge.slots.Overlap(piece.Range).Empty()
-				if piece.Worker == mb.Workers[0].Number && (pledged || !pl.holdsPiece(mb, partitionRange{p.Parts[i], piece.Range})) {
-					p.Pieces[i][k].Worker = 0
-				}
-			}
-		}
-	}
+// awaitsPledge reports whether a piece is the pledge that a member has yet to give up, or one that it gets only afterwards.
+func (pl *Planner) awaitsPledge(mb *Member, piece partitionRange) bool {
+	pledge := mb.offer.pledge
+	return pledge != nil && (piece.key == pledge.key && !pledge.slots.Overlap(piece.slots).Empty() || !pl.holdsPiece(mb, piece))
 }
 
 // patience returns how long a receiver may take. It doubles each time that pieces are taken back, or they could keep missing members
@@ -130,11 +117,11 @@ func (pl *Planner) isUnpolled(ts *topicSet, mb *Member, piece partitionRange) bo
 	return b.Pending && mb.CommittedAt < b.Reading.GrantedAt && b.Reading.Fetched && b.Reading.Last <= b.Next.Offset && b.Reading.Idle >= ts.patience()
 }
 
-// eachUntaken visits the pieces that are to be taken back. There are none unless some member could take them, and a piece that has been
+// untaken returns the pieces that are to be taken back. There are none unless some member could take them, and a piece that has been
 // dealt to the absent member again waits for a while.
-func (pl *Planner) eachUntaken(ts *topicSet, visit func(p *lane.Piece, mb *Member, granted bool)) {
+func (pl *Planner) untaken(ts *topicSet) (out []untakenPiece) {
 	if state := ts.balance.State(); state != balance.Moving && state != balance.ByWork || pl.isProbing() {
-		return
+		return nil
 	}
 	polls := func(m lane.Member) bool { return !m.WholeOnly && !pl.isAbsent(ts, pl.host.Owner(m.Worker)) }
 	for _, cp := range ts.copartitions {
@@ -145,35 +132,34 @@ func (pl *Planner) eachUntaken(ts *topicSet, visit func(p *lane.Piece, mb *Membe
 			}
 			granted := pl.holdsPiece(mb, piece)
 			if (granted && pl.isUnpolled(ts, mb, piece) || !granted && pl.isAbsent(ts, mb)) && slices.ContainsFunc(ts.pool, polls) {
-				visit(&cp.pieces[i], mb, granted)
+				out = append(out, untakenPiece{&cp.pieces[i], granted})
 			}
 		}
 	}
+	return out
 }
 
-func (pl *Planner) hasUntaken(ts *topicSet) (found bool) {
-	pl.eachUntaken(ts, func(*lane.Piece, *Member, bool) { found = true })
-	return found
+type untakenPiece struct {
+	*lane.Piece
+	granted bool
 }
 
 // reclaim leaves the untaken pieces without an owner, and reports whether there were any.
 func (pl *Planner) reclaim(ts *topicSet) bool {
-	var absent []*Member
-	pl.eachUntaken(ts, func(p *lane.Piece, mb *Member, granted bool) {
-		p.Owner = 0
-		mb.offer.unpolled = mb.offer.unpolled || granted
-		if !slices.Contains(absent, mb) {
-			absent = append(absent, mb)
+	untaken := pl.untaken(ts)
+	for _, p := range untaken {
+		mb := pl.host.Owner(p.Owner)
+		p.Owner, mb.offer.unpolled = 0, mb.offer.unpolled || p.granted
+		if mb.offer.lapsedAt == pl.leader.Now {
+			continue
 		}
-	})
-	for _, mb := range absent {
-		mb.offer.lapsedAt, mb.offer.pieces = pl.leader.Now, nil // only now, or its further pieces would have to wait
+		mb.offer.lapsedAt, mb.offer.pieces = pl.leader.Now, nil
 		pl.leader.Notice(event.Notice{
 			Kind: event.WorkDivided, Group: pl.group.Name, Generation: pl.group.Generation, Member: mb.ID,
 			Reason: "it has not taken the lanes that it was to get, which go to members that poll",
 		})
 	}
-	return absent != nil
+	return untaken != nil
 }
 
 // Spares reports whether a member may outlast its rebalance timeout: only a move that has been called off has asked it to rebalance, and

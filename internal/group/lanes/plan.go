@@ -125,8 +125,7 @@ func (pl *Planner) Plan(p *layout.Plan) {
 			pl.setTarget(p, cp)
 		}
 	}
-	pl.restLanes(p)
-	pl.demandPledges(p)
+	pl.withhold(p)
 	pl.planDeliveries(p)
 	maps.DeleteFunc(pl.remembered, func(key layout.Key, _ []lane.Piece) bool { return pl.copartitions[key] == nil })
 	maps.DeleteFunc(pl.unsplit, func(key layout.Key, _ int) bool { return pl.copartitions[key] == nil })

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
@@ -155,7 +154,7 @@ func (pl *Planner) continueTurn(mb *Member) {
 		pl.endTurn(mb)
 		return
 	}
-	if slices.ContainsFunc(t.resting, func(l partitionRange) bool { return pl.holdsLane(mb, l) }) {
+	if slices.ContainsFunc(t.resting, func(l partitionRange) bool { return pl.holdsPiece(mb, l) }) {
 		t.movedAt = pl.leader.Now
 	}
 	begun := false
@@ -202,10 +201,6 @@ func (pl *Planner) isTargetOf(mb *Member, l partitionRange) bool {
 	return pl.hasLanes(l.key) && pl.watcher.Watches(l.key) && hasPiece(pl.host.Target().Of(l.key), l.slots, mb.Workers[0].Number)
 }
 
-func (pl *Planner) holdsLane(mb *Member, l partitionRange) bool {
-	return pl.hasLanes(l.key) && pl.host.Owner(pl.partitionOf(l.key).SoleOwner(l.slots).Worker) == mb
-}
-
 func (pl *Planner) hasBegun(t *turn, u *unreadLane) bool {
 	if t.prefetches {
 		return u.committed
@@ -224,23 +219,26 @@ func (pl *Planner) hasCaughtUp(u *unreadLane) bool {
 	return u.reached >= goal || pl.watcher.watchOf(u.key).backlogs.of(u.slots).atEnd
 }
 
-// restLanes takes the resting lanes out of the target. The pieces of their co-partitioned sets keep their owners.
-func (pl *Planner) restLanes(p *layout.Plan) {
+// withhold takes pieces out of the target for a while: the resting lanes, the pledges, and the pieces that wait for a pledge. The pieces
+// of their co-partitioned sets keep their owners.
+func (pl *Planner) withhold(p *layout.Plan) {
 	for _, mb := range pl.host.Members() {
-		if mb.turns.running == nil {
-			continue
+		if pl.hasPledged(mb) || !pl.balances() || pl.isProbing() {
+			mb.offer.pledge = nil
 		}
-		for _, l := range mb.turns.running.resting {
-			if pl.copartitions[l.key] == nil {
-				continue
-			}
-			pieces := slices.Clone(p.Pieces[p.Index[l.key]]) // joined partitions share theirs
-			if i := slices.Index(pieces, assignment.Piece{Range: l.slots, Worker: mb.Workers[0].Number}); i >= 0 {
-				pieces[i].Worker = 0
-				p.Pieces[p.Index[l.key]] = pieces
+		t := mb.turns.running
+		if t != nil {
+			pl.noteWait(clientText(mb) + " has left lanes unread; its other lanes have no owner until those have caught up")
+		}
+		for i := 0; (t != nil || mb.offer.pledge != nil) && i < len(p.Parts); i++ {
+			for k, piece := range p.Pieces[i] {
+				at := partitionRange{p.Parts[i], piece.Range}
+				if piece.Worker == mb.Workers[0].Number && (t != nil && slices.Contains(t.resting, at) || pl.awaitsPledge(mb, at)) {
+					p.Pieces[i] = slices.Clone(p.Pieces[i]) // joined partitions share theirs
+					p.Pieces[i][k].Worker = 0
+				}
 			}
 		}
-		pl.noteWait(clientText(mb) + " has left lanes unread; its other lanes have no owner until those have caught up")
 	}
 }
 

@@ -237,15 +237,20 @@ func (ws *Watcher) advanceLanes(key layout.Key, pi *image.PartitionImage, w *wat
 		if !ok || low.Offset < b.From || low.Offset >= to.Offset {
 			continue
 		}
-		ws.host.QueueChange(layout.AdvanceOf(key, &b.RangeBacklog, to))
-		if exact {
-			ws.lanes.Marks.Of(ws.group.Name, kind.PlaceOf(pi, r)).AdvancedTo(to.Offset)
-		}
+		ws.advance(pi, &b.RangeBacklog, to)
 		a, continues := w.advanced[r]
 		if !continues || b.From < a.origin || b.From > a.to.Offset {
 			a.origin = b.From
 		}
 		w.advanced[r] = advance{a.origin, to}
+	}
+}
+
+// advance moves a lane over offsets at which it has no record. If it may then stand at a record, the first fetch must not pass that.
+func (ws *Watcher) advance(pi *image.PartitionImage, b *event.RangeBacklog, to keyrange.Position) {
+	ws.host.QueueChange(layout.AdvanceOf(layout.KeyOf(pi), b, to))
+	if to.Offset > b.From && ws.resumesAtCommit() {
+		ws.lanes.Marks.Of(ws.group.Name, kind.PlaceOf(pi, b.Range)).AdvancedTo(to.Offset)
 	}
 }
 

@@ -88,7 +88,7 @@ func (pl *Planner) balance() {
 		state := ts.balance.State()
 		switch {
 		case ts.undecided || ts.unsure || ts.gatherings != nil:
-		case pl.hasUntaken(ts):
+		case pl.untaken(ts) != nil:
 			pl.host.Replan()
 		case pl.holdsTarget(ts):
 			pl.balanceTopicSet(ts)
