@@ -105,29 +105,32 @@ func TestABurstDoesNotWaitForABusyMember(t *testing.T) {
 
 // A member has a worker for each of two partitions, one of which hangs. Asked to rebalance, sarama would stop the other worker too.
 func TestAMemberWithAHangingWorkerIsOfferedNoLane(t *testing.T) {
-	Run(t, func(b *Bench) {
-		tr, app := b.Lanes(4), Java(30*time.Millisecond)
-		tr.Place, app.HangsAt, app.CommitEvery = byPrefix, "0-bad", time.Second
-		members := tr.Add(2, app)
-		for p := range 4 {
-			tr.Write(20, keysOf(p))
-		}
-		tr.Feed(2, time.Hour, keysOf(0))
-		tr.Feed(2, time.Hour, keysOf(1))
-		time.Sleep(30 * time.Second)
-		ownerOf := func(p int32) *Member {
-			calls := tr.Calls()
-			return members[calls[slices.IndexFunc(calls, func(c Call) bool { return c.Partition == p })].Member]
-		}
-		require.Same(t, ownerOf(0), ownerOf(1))
-		require.NotSame(t, ownerOf(0), ownerOf(2))
-		before := ownerOf(0).Assignments()
-		tr.Write(1, only("0-bad"))
-		time.Sleep(4 * time.Second)
-		tr.Write(5000, keysOf(2))
-		time.Sleep(time.Minute)
-		require.Equal(t, before, ownerOf(0).Assignments())
-	})
+	for _, live := range [][]int{{1}, {0, 1}} {
+		Run(t, func(b *Bench) {
+			tr, app := b.Lanes(4), Java(30*time.Millisecond)
+			tr.Place, app.HangsAt, app.CommitEvery = byPrefix, "0-bad", time.Second
+			members := tr.Add(2, app)
+			for p := range 4 {
+				tr.Write(20, keysOf(p))
+			}
+			for _, p := range live {
+				tr.Feed(2, time.Hour, keysOf(p))
+			}
+			time.Sleep(30 * time.Second)
+			ownerOf := func(p int32) *Member {
+				calls := tr.Calls()
+				return members[calls[slices.IndexFunc(calls, func(c Call) bool { return c.Partition == p })].Member]
+			}
+			require.Same(t, ownerOf(0), ownerOf(1))
+			require.NotSame(t, ownerOf(0), ownerOf(2))
+			before := ownerOf(0).Assignments()
+			tr.Write(1, only("0-bad"))
+			time.Sleep(4 * time.Second)
+			tr.Write(5000, keysOf(2))
+			time.Sleep(time.Minute)
+			require.Equal(t, before, ownerOf(0).Assignments(), "live partitions: %v", live)
+		})
+	}
 }
 
 // A sink commits after 20 records of a partition, and keeps up easily with 6 records a second. Its tasks start 4 s apart.

@@ -340,7 +340,7 @@ func (d *division) where(accept func(*holder) bool) []*holder {
 
 // sharing returns the holders among which work is levelled.
 func (d *division) sharing() []*holder {
-	return d.where(func(h *holder) bool { return !h.role.apart() && !h.stalled() && !h.Absent && !h.fragile() })
+	return d.where(func(h *holder) bool { return !h.role.apart() && !h.stalled(d.Now) && !h.Absent && !h.fragile() })
 }
 
 // fragile reports whether a holder's polls may take so long that a rebalance would remove it, and repeat its records.

@@ -117,9 +117,9 @@ func (l *Log) longPoll(now time.Duration) (w window, ok bool) {
 		float64(l.stepLag) > manySteps*l.step.records
 }
 
-// stoodBefore reports whether records have waited since before a time, without any commit.
-func (l *Log) stoodBefore(at time.Duration) bool {
-	return l.mark.at < at && l.mark.end-l.committed >= minLag && l.markFrom == l.committed
+// standsSince reports whether a few records have arrived since the last commit, which came before a time.
+func (l *Log) standsSince(at time.Duration) bool {
+	return !l.behind && l.Lag() > l.stepLag && l.progress.at < at
 }
 
 // Next guesses the offset of the first unprocessed record from a committed offset alone.

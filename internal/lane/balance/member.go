@@ -132,11 +132,6 @@ func (m *member) restart(now time.Duration, r reading) {
 	m.starting, m.observed = true, false
 	m.busy, m.clock = window{}, progress.Clock{}
 	m.pending = false
-	for i, c := range m.cursors { // the logs have been followed for longer than the member
-		m.cursors[i].skipped = c.r == keyrange.Whole() && slices.ContainsFunc(m.cursors, func(o cursor) bool {
-			return o.r == c.r && c.log.stoodBefore(o.log.progress.at-LateAfter)
-		})
-	}
 }
 
 // observe measures from commit to commit, so that the result does not depend on the commit interval.
@@ -268,11 +263,15 @@ func (m *member) onTime() bool {
 }
 
 // stalled reports whether the member hangs. It could neither give pieces back nor use further ones. That also holds if it has a worker for
-// each piece, and only one of them hangs: asked to rebalance, it would stop the others too. Its last commit has then moved no late piece.
-func (m *member) stalled() bool {
-	skipped := slices.ContainsFunc(m.cursors, func(c cursor) bool { return c.skipped && c.head >= 0 })
-	catchesUp := slices.ContainsFunc(m.cursors, func(c cursor) bool { return c.late && !c.skipped })
-	return skipped && !catchesUp || m.clock.Waited > max(stallAfter, 3*m.gap)
+// each piece, and only one of them hangs: asked to rebalance, it would stop the others too. A piece then stands although no other has a
+// backlog that would explain it.
+func (m *member) stalled(now time.Duration) bool {
+	patience := max(stallAfter, 3*m.gap)
+	stands := func(c cursor) bool {
+		return c.skipped && c.head >= 0 || c.r == keyrange.Whole() && c.log.standsSince(now-patience/2)
+	}
+	catchesUp := func(c cursor) bool { return c.late && !stands(c) }
+	return m.clock.Waited > patience || slices.ContainsFunc(m.cursors, stands) && !slices.ContainsFunc(m.cursors, catchesUp)
 }
 
 // rated reports whether the member has a rate that it has not outdone since.
