@@ -103,6 +103,36 @@ func TestABurstDoesNotWaitForABusyMember(t *testing.T) {
 	}
 }
 
+// The long record begins so shortly before the move that nothing shows it. Its member is offered lanes, does not take them, and stays.
+func TestAMemberThatHasJustBecomeBusyLosesItsOfferAndStays(t *testing.T) {
+	consumerProtocol := Franz(20 * time.Millisecond)
+	consumerProtocol.Options = []kgo.Opt{kgo.ServerSideBalancer()}
+	for name, app := range map[string]App{
+		"librdkafka": Librdkafka(20 * time.Millisecond), "Java": Java(20 * time.Millisecond), "franz-go/KIP-848": consumerProtocol,
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, func(b *Bench) {
+				tr := b.Lanes(3)
+				tr.Place = byPrefix
+				tr.Add(3, slowKey(app, "0-slow", 150*time.Second))
+				time.Sleep(20 * time.Second)
+				for p := range 3 {
+					tr.Write(20, keysOf(p))
+				}
+				time.Sleep(10 * time.Second)
+				from := b.Now()
+				tr.Write(6000, keysOf(1))
+				tr.Write(1, keysOf(0))
+				time.Sleep(time.Second)
+				tr.Write(1, only("0-slow"))
+				tr.Drain()
+				calls := slices.DeleteFunc(tr.Calls(), func(c Call) bool { return c.Partition != 1 })
+				require.Less(t, calls[len(calls)-1].End-from, 100*time.Second, "one member needs 120 s")
+			})
+		})
+	}
+}
+
 // A member has a worker for each of two partitions, one of which hangs. Asked to rebalance, sarama would stop the other worker too.
 func TestAMemberWithAHangingWorkerIsOfferedNoLane(t *testing.T) {
 	for _, live := range [][]int{{1}, {0, 1}} {
