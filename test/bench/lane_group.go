@@ -195,11 +195,7 @@ func produceSteadily(ctx context.Context, addr, topic string, keys int) error {
 type laneSide struct{ addr, topic string }
 
 // laneSides creates a topic of one partition for the daemon, and one with a partition for each member for Kafka.
-func laneSides(ctx context.Context, e *env, d *lab.Daemon, members int) (sides [2]laneSide, err error) {
-	topic, err := e.speedTopic(ctx)
-	if err != nil {
-		return sides, err
-	}
-	sides = [2]laneSide{{d.Bootstrap, topic}, {e.kafka, topic + "-wide"}}
-	return sides, e.topic(ctx, sides[1].topic, members)
+func laneSides(ctx context.Context, e *env, d *lab.Daemon, members int) ([2]laneSide, error) {
+	sides := [2]laneSide{{d.Bootstrap, e.measuring}, {e.kafka, e.measuring + "-wide"}}
+	return sides, errors.Join(e.topic(ctx, sides[0].topic, 1), e.topic(ctx, sides[1].topic, members))
 }
