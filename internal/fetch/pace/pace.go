@@ -20,6 +20,7 @@
 package pace
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -39,6 +40,9 @@ const (
 	// A client that fetches again so soon may only be filling its queue, from which it takes a response lane by lane. So the limit for
 	// several lanes then grows by only one part in queueShare, and no lane gets further ahead than that part of the queue.
 	queueShare = 16
+	// See Pace.pause. Its bound keeps the polls of a fast serial consumer with a slow key short enough.
+	pauseShare = 4
+	maxPause   = 4 * slow
 	// samples is the number of responses that count as recent.
 	samples = 8
 	// overheadShare is the multiple of its overhead that a response may take.
@@ -71,9 +75,14 @@ type Pace struct {
 	beforeSent time.Time
 	recent     []time.Duration // the times of the last responses, oldest first
 
-	opening opening
-	trial   trial
-	visit   visit
+	opening    opening
+	trial      trial
+	visit      visit
+	classifier classifier
+
+	// pause is the shortest time above slow that a [Bulk] consumer has taken, as for one slow record among many that it handles side by side.
+	// Smaller responses would hardly shorten it, so it is tolerated pauseShare times.
+	pause time.Duration
 
 	overhead time.Duration // 0, or at least minOverhead
 	presumed bool          // single records have shown it, not a trial
@@ -85,6 +94,7 @@ func (p *Pace) Sent(records int, limited bool, now time.Time) {
 	p.sent = now
 	p.records = records
 	p.limited = limited
+	p.classifier.noteResponse(records, limited, now)
 	if records > 0 {
 		p.visit.responses++
 	}
@@ -191,7 +201,10 @@ func (p *Pace) checkOverhead(took time.Duration) {
 
 // resized returns the limit that follows a response.
 func (p *Pace) resized(took time.Duration) int {
-	tolerated := max(slow, overheadShare*p.overhead)
+	tolerated := max(slow, overheadShare*p.overhead, pauseShare*p.pause)
+	if p.Kind() == Bulk && took > slow {
+		p.pause = min(cmp.Or(p.pause, maxPause), took)
+	}
 	switch {
 	case took > tolerated:
 		fitting := float64(max(p.records, p.before)) * float64(tolerated) / float64(took)
@@ -199,7 +212,7 @@ func (p *Pace) resized(took time.Duration) int {
 	case !p.limited: // the response says nothing about a larger one
 	case took < p.overhead+p.overhead/4:
 		return overheadShare * p.limit
-	case p.lanes > 1 && slices.Min(p.recent) < instant && took < tolerated/2:
+	case p.lanes > 1 && slices.Min(p.recent) < instant && took < slow/2:
 		return p.limit + max(p.limit/queueShare, 1)
 	case slices.Max(p.recent) < instant:
 		return 4 * p.limit

@@ -17,28 +17,28 @@ const (
 	Bulk
 )
 
-// Classifier finds the [Kind] of a connection's consumer. For example, a single record takes 50 ms. A serial consumer then needs 800 ms for
+// classifier finds the [Kind] of a connection's consumer. For example, a single record takes 50 ms. A serial consumer then needs 800 ms for
 // 16, and one that needs under 200 ms is a bulk consumer. The zero value is that of a new connection.
-type Classifier struct {
+type classifier struct {
 	kind         Kind
 	sent         time.Time
 	last, before int           // the records of the last two responses; 0: the backlog did not fill it
 	least        time.Duration // the shortest time for a response; 0: none has been measured
 }
 
-// Kind returns the result so far.
-func (c *Classifier) Kind() Kind { return c.kind }
+// Kind returns what the consumer's times have shown so far.
+func (p *Pace) Kind() Kind { return p.classifier.kind }
 
-// Sent notes a response, as [Pace.Sent] does.
-func (c *Classifier) Sent(records int, limited bool, now time.Time) {
+func (c *classifier) noteResponse(records int, limited bool, now time.Time) {
 	c.sent, c.before, c.last = now, c.last, 0
 	if limited {
 		c.last = records
 	}
 }
 
-// Fetched takes the arrival of a fetch. A client that prefetches has spent the time since the last response on the one before.
-func (c *Classifier) Fetched(now time.Time) {
+// Classify takes the arrival of any fetch. A client that prefetches has spent the time since the last response on the one before.
+func (p *Pace) Classify(now time.Time) {
+	c := &p.classifier
 	records, took := min(c.last, c.before), max(now.Sub(c.sent), 1)
 	if c.sent.IsZero() || records == 0 || c.kind == Bulk {
 		return

@@ -99,7 +99,7 @@ func (f *cachedFetch) limitPaced() {
 		limit.Total -= limit.Total % usualPoll
 	}
 	wholeShare := limit.Total
-	if limit.Total > 1 && pacer.wholes.consumer.Kind() == pace.Serial {
+	if limit.Total > 1 && pacer.pace.Kind() == pace.Serial {
 		wholeShare = max(minShare, int(math.Ceil(float64(limit.Total)/partitions)))
 		limit.Total = max(limit.Total, minShare*(f.lanes.paced-f.lanes.count))
 	}
@@ -181,7 +181,6 @@ func (f *cachedFetch) reportPaced(now time.Time) {
 	}
 	limited = limited && records >= f.lanes.maxRecords/2
 	pacer.pace.Sent(records, limited, now)
-	pacer.wholes.consumer.Sent(records, limited, now)
 	if limited || f.lanes.count > 0 {
 		pacer.wholes.looks = maxLooks
 	}

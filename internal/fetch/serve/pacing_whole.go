@@ -40,7 +40,6 @@ const (
 
 // wholePacing is a connection's state for the pacing of whole partitions.
 type wholePacing struct {
-	consumer    pace.Classifier
 	looks       int
 	lastFetch   time.Time
 	bypassUntil time.Time         // after a failure of the cache
@@ -54,8 +53,8 @@ func (c *Conn) Arrived(clientID string) bool {
 		w.looks = maxLooks
 	}
 	w.lastFetch, w.groups = now, nil
-	w.consumer.Fetched(now)
-	if w.looks > 0 && !cfg.Unpaced && w.consumer.Kind() != pace.Bulk && c.pacer.pace.Overhead() == 0 && !now.Before(w.bypassUntil) {
+	c.pacer.pace.Classify(now)
+	if w.looks > 0 && !cfg.Unpaced && c.pacer.pace.Kind() != pace.Bulk && c.pacer.pace.Overhead() == 0 && !now.Before(w.bypassUntil) {
 		w.looks--
 		w.groups = cfg.Subscribers(c.client.Sender(clientID))
 	}
