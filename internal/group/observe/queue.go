@@ -18,6 +18,9 @@ type fetchedBy struct {
 
 // followQueue takes a look at a holding that has been fetched.
 func (h *holding) followQueue(now time.Duration) {
+	if h.Rewound || h.Last < h.queued.offset { // librdkafka drops its queue at each rebalance, and fetches the records again
+		h.Overtaken, h.queued = 0, fetchedBy{}
+	}
 	if h.queued.at > 0 && h.queued.at < h.member.reached {
 		h.Overtaken, h.queued = h.queued.offset, fetchedBy{}
 	}
