@@ -163,6 +163,27 @@ func TestAMemberWithAHangingWorkerIsOfferedNoLane(t *testing.T) {
 	}
 }
 
+// One offset follows the last commit of two quiet partitions, as a transaction marker does. Their members have nothing else to do.
+func TestAnOffsetThatIsNeverCommittedKeepsNoIdleMemberFromABurst(t *testing.T) {
+	Run(t, func(b *Bench) {
+		tr, app := b.Lanes(3), Java(30*time.Millisecond)
+		tr.Place, app.HangsAt = byPrefix, "marker"
+		tr.Add(3, app)
+		for p := range 3 {
+			tr.Write(20, keysOf(p))
+		}
+		time.Sleep(20 * time.Second)
+		tr.Place = func(string) int32 { return 0 }
+		tr.Write(1, only("marker"))
+		tr.Place = func(string) int32 { return 1 }
+		tr.Write(1, only("marker"))
+		tr.Place = byPrefix
+		tr.Write(6000, keysOf(2))
+		time.Sleep(100 * time.Second)
+		require.Less(t, tr.Pending(), 1500, "one member leaves 2,700")
+	})
+}
+
 // A sink commits after 20 records of a partition, and keeps up easily with 6 records a second. Its tasks start 4 s apart.
 func TestASinkThatCommitsByCountKeepsALaneForEachTask(t *testing.T) {
 	const file, perSecond = 20, 6

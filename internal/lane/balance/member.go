@@ -267,8 +267,9 @@ func (m *member) onTime() bool {
 // backlog that would explain it.
 func (m *member) stalled(now time.Duration) bool {
 	patience := max(stallAfter, 3*m.gap)
+	works := func(c cursor) bool { return c.log.progress.at >= now-patience/2 } // an idle member may only have a transaction marker
 	stands := func(c cursor) bool {
-		return c.skipped && c.head >= 0 || c.r == keyrange.Whole() && c.log.standsSince(now-patience/2)
+		return c.skipped && c.head >= 0 || c.r == keyrange.Whole() && c.log.standsSince(now-patience/2) && slices.ContainsFunc(m.cursors, works)
 	}
 	catchesUp := func(c cursor) bool { return c.late && !stands(c) }
 	return m.clock.Waited > patience || slices.ContainsFunc(m.cursors, stands) && !slices.ContainsFunc(m.cursors, catchesUp)
