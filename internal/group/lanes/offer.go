@@ -95,7 +95,6 @@ func (ts *topicSet) patience() time.Duration {
 // isAbsent reports whether a member is known not to poll.
 func (pl *Planner) isAbsent(ts *topicSet, mb *Member) bool {
 	now, o := pl.leader.Now, &mb.offer
-	_, silent := pl.leader.LastHeard(&mb.Member, mb.AwaitsResponse())
 	switch {
 	case !mb.Plain:
 		return false
@@ -104,7 +103,12 @@ func (pl *Planner) isAbsent(ts *topicSet, mb *Member) bool {
 	case mb.RejoinDemanded && !mb.Joined && mb.Joining == 0:
 		return o.lapsedAt > mb.reminder.at || now >= mb.reminder.at+ts.patience()
 	}
-	return silent || o.unpolled && o.lapsedAt > mb.CommittedAt && now < o.lapsedAt+mb.Rebalance
+	return pl.isSilent(mb) || o.unpolled && o.lapsedAt > mb.CommittedAt && now < o.lapsedAt+mb.Rebalance
+}
+
+func (pl *Planner) isSilent(mb *Member) bool {
+	_, silent := pl.leader.LastHeard(&mb.Member, mb.AwaitsResponse())
+	return silent
 }
 
 // isUnpolled reports whether a member has been granted an offered lane, and leaves its first response lying.

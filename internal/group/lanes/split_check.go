@@ -26,10 +26,14 @@ type refusal struct {
 // Interest returns how much depends on the inspections of the group. pl may be nil.
 func (pl *Planner) Interest() observe.Interest {
 	switch {
-	case pl == nil || len(pl.watcher.watches) == 0:
+	case pl == nil:
 		return observe.Unsplit
-	case len(pl.challenges.running) > 0:
+	case len(pl.watcher.watches) > 0 && len(pl.challenges.running) > 0:
 		return observe.Probing
+	case slices.ContainsFunc(pl.host.Members(), pl.isSilent): // its connections show whether it is alive
+		return observe.Backlog
+	case len(pl.watcher.watches) == 0:
+		return observe.Unsplit
 	}
 	for _, w := range pl.watcher.watches { // the order is not seen
 		for _, b := range w.backlogs { // the order is not seen

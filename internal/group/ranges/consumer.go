@@ -199,10 +199,10 @@ func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssi
 // longestPoll is the default of Java's max.poll.interval.ms.
 const longestPoll = 5 * time.Minute
 
-// isSilencedByMove reports whether a member may be silent only because the balancer has tried to move a lane to it. franz-go sends no
-// heartbeat from a changed assignment until its poll ends. If it were removed, the record that keeps it busy would go round the group.
+// isSilencedByMove reports whether a member of a group with lanes is alive, and may be silent only because its assignment has changed:
+// franz-go then sends no heartbeat until its poll ends. If it were removed, the record that keeps it busy would go round the group.
 func (g *Group) isSilencedByMove(mb *member) bool {
-	return mb.assignedAt > 0 && g.Leader.Now < mb.assignedAt+longestPoll && g.lanes.Spares(mb.shared())
+	return g.lanes != nil && mb.assignedAt > 0 && g.Leader.Now < mb.assignedAt+longestPoll && g.Observed.IsConnected(mb.ID)
 }
 
 // takeTimeout is for how long nothing is revoked from a member that has not reported its last grant. Lanes can move again at once, and a

@@ -119,7 +119,7 @@ func (g *Group) expireMember(mb *member) {
 		return // the response renews its session
 	}
 	if g.isSilencedByMove(mb) {
-		g.Leader.Timers.Arm(&mb.Expiry, g.Leader.Now+mb.Session)
+		g.Leader.Timers.Arm(&mb.Expiry, g.Leader.Now+mb.Session/4) // it goes on counting as silent
 		return
 	}
 	g.expel(mb, "session timed out")
