@@ -207,7 +207,8 @@ func (wd *Watchdog) noteLaneCommit(mb *Member, pi *image.PartitionImage, e *keyr
 
 // noteProgress takes a commit that moves a partition or a lane forward. end is a recent log end offset, or negative.
 func (wd *Watchdog) noteProgress(mb *Member, key layout.Key, offset, end int64) {
-	if wd.old[key] = wd.old[key].Noted(wd.leader.Now, end, backlogAge); wd.old[key].Has(offset) {
+	wd.old[key] = wd.old[key].Noted(wd.leader.Now, end, backlogAge)
+	if wd.old[key].Has(offset) {
 		mb.sinceBusy = new(progress.Clock)
 	}
 }
