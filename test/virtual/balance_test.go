@@ -318,3 +318,21 @@ func TestMembersThatPayForEachBatchAreNotRebalanced(t *testing.T) {
 		require.Equal(t, before, assignments())
 	})
 }
+
+// Each further lane could cost such members another batch.
+func TestANewGroupThatPaysForEachBatchGetsALaneForEachMember(t *testing.T) {
+	app := Java(0)
+	app.PollCost, app.CommitEvery, app.PollRecords = 3*time.Second, 0, 10_000
+	Run(t, func(b *Bench) {
+		tr := b.Lanes(1)
+		tr.Write(120_000, EvenKeys(50_000))
+		tr.Add(3, app)
+		tr.Drain()
+		numbers := make(map[int32]bool)
+		for _, c := range tr.Calls() {
+			numbers[c.Number] = true
+		}
+		delete(numbers, 0)
+		require.Len(t, numbers, 3)
+	})
+}

@@ -54,8 +54,9 @@ func (ts *topicSet) lacksHolders() bool { return !ts.undecided && ts.laneHolders
 func (pl *Planner) divideCopartitions(copartitions []*copartitioned, b *budget, splits bool) {
 	ts := b.topicSet
 	in := lane.Input{Members: pl.poolOf(ts, copartitions), DealOnly: ts.unsure || ts.undecided && slices.ContainsFunc(copartitions, (*copartitioned).isForced)}
-	if !ts.balance.announced || slices.ContainsFunc(copartitions, func(cp *copartitioned) bool { return pl.hasLanes(cp.keys[0]) }) {
-		ts.balance.grain, ts.balance.announced = pl.grainOf(ts, copartitions), false
+	grain := pl.grainOf(ts, copartitions)
+	if !ts.balance.announced || grain == lane.Coarse || slices.ContainsFunc(copartitions, func(cp *copartitioned) bool { return pl.hasLanes(cp.keys[0]) }) {
+		ts.balance.grain, ts.balance.announced = grain, false
 	}
 	in.Grain = ts.balance.grain
 	for _, cp := range copartitions {

@@ -20,7 +20,7 @@ type topicSetBalance struct {
 	pool      []lane.Member // by worker
 	divisible int           // co-partitioned sets that may be split to give each member a share
 	grain     lane.Grain    // of the last division by slots
-	// announced says that the members have been shown the lanes of that grain for a first split, which would wait for any others.
+	// announced says that the members have been shown the lanes of that grain for a first split, which would wait for finer ones.
 	announced bool
 	// reclaims counts how often pieces were taken back from absent members since the last measurement.
 	reclaims int

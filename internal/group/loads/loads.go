@@ -20,6 +20,8 @@ const (
 	activeFor = 20 * time.Second
 	// unevenFor is how long a group stays ready to split after an uneven backlog.
 	unevenFor = time.Minute
+	// singles is the number of responses with one record that begin a paced connection.
+	singles = 2
 )
 
 // Of returns the measurements of a partition, and creates them if needed.
@@ -35,6 +37,9 @@ func FollowsEnd(g *kind.Group, key layout.Key) bool {
 func Grain(g *kind.Group, key layout.Key, log layout.Log) lane.Grain {
 	FollowsEnd(g, key) // the last commit may be newer than the last lookup
 	at, _ := progressOf(g.Image, key)
+	if done := at.Offset - log.Start; 0 < done && done <= singles { // the owner may pay for each batch, and then would for each lane
+		return lane.Coarse
+	}
 	return Of(g, key).Grain(log.End - max(at.Offset, log.Start))
 }
 

@@ -53,3 +53,12 @@ func TestMembersThatPayForEachLaneAreNotBehind(t *testing.T) {
 		}
 	}
 }
+
+func TestSingleRecordsOfSecondsGiveNoRateBeforeTheOverheadIsReported(t *testing.T) {
+	pays := func(busy window) bool {
+		return (&division{holders: []*holder{{member: &member{busy: busy}, pending: 100_000}}}).paysForBatches()
+	}
+	require.True(t, pays(window{1, 3 * time.Second}))
+	require.False(t, pays(window{100, 3 * time.Second}))
+	require.False(t, pays(window{5, maxWindow}), "by now it would have been reported")
+}

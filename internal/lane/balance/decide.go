@@ -58,10 +58,12 @@ func (d *division) slowingTogether() bool {
 
 // paysForBatches reports whether most members take long for a response of any size, as for a bulk insert. They have no rate: they do as
 // many records as a response holds, and each further lane may cost them another batch. A handler that takes seconds for each record has
-// such an overhead too, but does no more than one record in that time, however deep its backlog.
+// such an overhead too, but does no more than one record in that time, however deep its backlog. An overhead is reported some seconds
+// after the single records that show it, so a member that has committed only those counts too.
 func (d *division) paysForBatches() bool {
 	paying := d.where(func(h *holder) bool {
-		return h.Overhead >= OnTime && (h.depth() <= fewCommits || h.busy.span < maxWindow || h.rate*h.Overhead.Seconds() > 2)
+		opening := h.busy.records < minLag && h.busy.span > time.Duration(h.busy.records)*OnTime && h.busy.span < maxWindow
+		return opening || h.Overhead >= OnTime && (h.depth() <= fewCommits || h.busy.span < maxWindow || h.rate*h.Overhead.Seconds() > 2)
 	})
 	return 2*len(paying) > len(d.where(func(h *holder) bool { return h.pending > 0 }))
 }
