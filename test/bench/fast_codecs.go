@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// fastCodecs compares the daemon's processor time for a view of a zstd topic with that for an lz4 topic. Both compress 3:1, with numbers
-// all over their text.
+// fastCodecs compares the daemon's processor time for a view of a zstd topic with that for an lz4 topic. Both have the same text, with
+// numbers all over it.
 func fastCodecs(ctx context.Context, e *env) error {
 	const goal = 1.7
 	viewOf := func(codec, sent string) pass {

@@ -34,7 +34,8 @@ type topicShape struct {
 	codec      string // a key of codecs, or "none"
 	ratio      int    // of compression
 	batchKB    int    // uncompressed
-	// numbers spreads random digits over each value. That costs a codec much more time than one run of random bytes.
+	// numbers spreads random digits over each value. That costs a codec much more time than one run of random bytes. The ratio is then
+	// that of lz4, so that all codecs get the same values.
 	numbers bool
 }
 
@@ -163,6 +164,14 @@ func newBatchMaker(s topicShape, perBatch int) (m *batchMaker, err error) {
 		}
 	}
 	setNoise := func(n int) { m.noise, m.value = n, []byte(strings.Repeat(valueText, 5)[:recordBytes]) }
+	if s.numbers && s.codec != "lz4" {
+		s.codec = "lz4"
+		same, err := newBatchMaker(s, perBatch)
+		if err == nil {
+			setNoise(same.noise)
+		}
+		return m, err
+	}
 	setNoise(sort.Search(recordBytes, func(n int) bool {
 		setNoise(n)
 		return len(m.batch(0, perBatch))*s.ratio >= len(m.all)
