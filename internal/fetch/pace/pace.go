@@ -40,7 +40,7 @@ const (
 	// A client that fetches again so soon may only be filling its queue, from which it takes a response lane by lane. So the limit for
 	// several lanes then grows by only one part in queueShare, and no lane gets further ahead than that part of the queue.
 	queueShare = 16
-	// See Pace.pause. Its bound keeps the polls of a fast serial consumer with a slow key short enough.
+	// See Pace.pause.
 	pauseShare = 4
 	maxPause   = 4 * slow
 	// samples is the number of responses that count as recent.
@@ -80,7 +80,7 @@ type Pace struct {
 	visit      visit
 	classifier classifier
 
-	// pause is the shortest time above slow that a [Bulk] consumer has taken, as for one slow record among many that it handles side by side.
+	// pause is the shortest time above slow of a consumer that handles records side by side, which is that of one slow record among many.
 	// Smaller responses would hardly shorten it, so it is tolerated pauseShare times.
 	pause time.Duration
 
@@ -201,9 +201,12 @@ func (p *Pace) checkOverhead(took time.Duration) {
 
 // resized returns the limit that follows a response.
 func (p *Pace) resized(took time.Duration) int {
-	tolerated := max(slow, overheadShare*p.overhead, pauseShare*p.pause)
-	if p.Kind() == Bulk && took > slow {
-		p.pause = min(cmp.Or(p.pause, maxPause), took)
+	tolerated := max(slow, overheadShare*p.overhead)
+	if p.classifier.worksSideBySide() {
+		tolerated = max(tolerated, pauseShare*p.pause)
+		if took > slow {
+			p.pause = min(cmp.Or(p.pause, maxPause), took)
+		}
 	}
 	switch {
 	case took > tolerated:

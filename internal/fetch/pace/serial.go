@@ -29,6 +29,12 @@ type classifier struct {
 // Kind returns what the consumer's times have shown so far.
 func (p *Pace) Kind() Kind { return p.classifier.kind }
 
+// worksSideBySide tells a bulk consumer with a handler of some length from a serial one that is merely fast, and may meet a slow key.
+func (c *classifier) worksSideBySide() bool {
+	const shortestHandler = 10 * time.Millisecond
+	return c.kind == Bulk && c.least >= shortestHandler
+}
+
 func (c *classifier) noteResponse(records int, limited bool, now time.Time) {
 	c.sent, c.before, c.last = now, c.last, 0
 	if limited {
@@ -40,7 +46,7 @@ func (c *classifier) noteResponse(records int, limited bool, now time.Time) {
 func (p *Pace) Classify(now time.Time) {
 	c := &p.classifier
 	records, took := min(c.last, c.before), max(now.Sub(c.sent), 1)
-	if c.sent.IsZero() || records == 0 || c.kind == Bulk {
+	if c.sent.IsZero() || records == 0 {
 		return
 	}
 	c.sent = time.Time{}
@@ -49,6 +55,7 @@ func (p *Pace) Classify(now time.Time) {
 	}
 	// Either response may have taken that time, so a verdict must hold for both.
 	switch most := max(c.last, c.before); {
+	case c.kind == Bulk:
 	case records >= minRecords && serialShare*took < time.Duration(records)*c.least:
 		c.kind = Bulk
 	case most >= minRecords && serialShare*took >= time.Duration(most)*c.least:

@@ -28,3 +28,20 @@ func TestSlowResponsesDoNotStarveABulkConsumer(t *testing.T) {
 	}
 	require.Greater(t, float64(handled)/now.Sub(began).Seconds(), 200.0)
 }
+
+func TestASlowKeyKeepsThePollsOfAFastConsumerShort(t *testing.T) {
+	// The consumer takes one record after another. Each 50th takes 2 s, and the others no time.
+	var p Pace
+	now, handled, longest := time.Unix(1, 0), 0, time.Duration(0)
+	for i := range 200 {
+		p.Classify(now)
+		n := p.Limit(now, 4).Total
+		p.Sent(n, true, now)
+		took := time.Millisecond + time.Duration((handled+n)/50-handled/50)*2*time.Second
+		if i > 20 {
+			longest = max(longest, took)
+		}
+		now, handled = now.Add(took), handled+n
+	}
+	require.Less(t, longest, 3*time.Second)
+}
