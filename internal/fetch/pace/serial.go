@@ -23,6 +23,7 @@ type classifier struct {
 	kind         Kind
 	sent         time.Time
 	last, before int           // the records of the last two responses; 0: the backlog did not fill it
+	took         time.Duration // after the last response that was measured
 	least        time.Duration // the shortest time for a response; 0: none has been measured
 }
 
@@ -49,7 +50,11 @@ func (p *Pace) Classify(now time.Time) {
 	if c.sent.IsZero() || records == 0 {
 		return
 	}
-	c.sent = time.Time{}
+	previous := c.took
+	c.sent, c.took = time.Time{}, took
+	if c.before > 1 { // after a pause, a client that prefetches shows no time for one response
+		took = max(took, previous)
+	}
 	if c.least == 0 || took < c.least {
 		c.least = took
 	}

@@ -11,7 +11,7 @@ func TestSlowResponsesDoNotStarveABulkConsumer(t *testing.T) {
 	// A poll of up to 500 records is handled side by side, and each 50th record takes 2 s. Full polls give 250 records a second.
 	var p Pace
 	began := time.Unix(1, 0)
-	now, handled := began, 0
+	now, handled, responses := began, 0, 0
 	for now.Sub(began) < 2*time.Minute {
 		p.Classify(now)
 		n := p.Limit(now, 4).Total
@@ -19,9 +19,12 @@ func TestSlowResponsesDoNotStarveABulkConsumer(t *testing.T) {
 			n -= n % 500
 		}
 		p.Sent(n, true, now)
-		if handled/50 == (handled+n)/50 {
+		switch responses++; {
+		case responses == 6: // after a rebalance, a client that prefetches fetches again at once
+			now = now.Add(time.Millisecond)
+		case handled/50 == (handled+n)/50:
 			now = now.Add(50 * time.Millisecond)
-		} else {
+		default:
 			now = now.Add(time.Duration((n+499)/500) * 2 * time.Second)
 		}
 		handled += n
