@@ -40,7 +40,7 @@ func (p *Pace) open(took time.Duration) {
 		p.forgetOverhead()
 		if took >= minOverhead {
 			p.trial.begin(1, took)
-			p.limit = minRecords // in case it is the record that takes so long
+			p.limit = MinRecords // in case it is the record that takes so long
 		}
 	}
 }

@@ -135,7 +135,7 @@ func TestASmallOverheadShowsRightAfterTheOpening(t *testing.T) {
 			sizes := consume(new(Pace), 7, prefetches, func(int) time.Duration { return cost })
 			assert.Greater(t, sizes[6], fullBatch, "%v for each response: %v", cost, sizes)
 			sizes = consume(new(Pace), 7, prefetches, each(cost))
-			assert.LessOrEqual(t, slices.Max(sizes), trialFactor*minRecords, "%v for each record: %v", cost, sizes)
+			assert.LessOrEqual(t, slices.Max(sizes), trialFactor*MinRecords, "%v for each record: %v", cost, sizes)
 		}
 	}
 }

@@ -27,7 +27,8 @@ import (
 
 // Bounds on the records of one response.
 const (
-	minRecords   = 8
+	// MinRecords also holds for each lane or partition: with single records, a cost for each of those would look like that of a record.
+	MinRecords   = 8
 	firstRecords = 16
 	maxRecords   = 1 << 24
 )
@@ -130,7 +131,7 @@ func (p *Pace) Limit(now time.Time, lanes int) Limit {
 		limit = p.trial.base.records
 	case waiting:
 	}
-	return Limit{Total: limit, PerLane: max(minRecords, (limit+lanes-1)/lanes)}
+	return Limit{Total: limit, PerLane: max(MinRecords, (limit+lanes-1)/lanes)}
 }
 
 // NeedsFull reports whether a short response would cost the consumer as much as a full one: it has an overhead, or is a job.
@@ -168,7 +169,7 @@ func (p *Pace) measure(took time.Duration) {
 	if took < p.overhead/2 { // a client that prefetches takes its first response after a rebalance or a pause at once
 		return
 	}
-	limit := min(max(p.resized(took), minRecords), maxRecords)
+	limit := min(max(p.resized(took), MinRecords), maxRecords)
 	if p.overhead == 0 {
 		steady := p.limited && limit == p.limit && 4*p.before <= 5*p.records
 		p.trial.consider(steady, p.records, p.recent)

@@ -67,7 +67,7 @@ func TestResponsesAreAboutASecondsWork(t *testing.T) {
 func TestASlowKeyShrinksResponsesAtOnce(t *testing.T) {
 	p := opened()
 	consume(p, 6, false, each(time.Microsecond))
-	require.Equal(t, minRecords, slices.Max(consume(p, 8, false, each(2*time.Second))[1:]))
+	require.Equal(t, MinRecords, slices.Max(consume(p, 8, false, each(2*time.Second))[1:]))
 	sizes := consume(p, 100, false, each(10*time.Millisecond))
 	require.LessOrEqual(t, countAbove(sizes[50:], 200), 1, "the slow key has left: its time is no overhead")
 	require.Greater(t, slices.Max(consume(p, 20, false, each(time.Microsecond))), 50_000)

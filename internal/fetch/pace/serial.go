@@ -61,9 +61,9 @@ func (p *Pace) Classify(now time.Time) {
 	// Either response may have taken that time, so a verdict must hold for both.
 	switch most := max(c.last, c.before); {
 	case c.kind == Bulk:
-	case records >= minRecords && serialShare*took < time.Duration(records)*c.least:
+	case records >= MinRecords && serialShare*took < time.Duration(records)*c.least:
 		c.kind = Bulk
-	case most >= minRecords && serialShare*took >= time.Duration(most)*c.least:
+	case most >= MinRecords && serialShare*took >= time.Duration(most)*c.least:
 		c.kind = Serial
 	}
 }

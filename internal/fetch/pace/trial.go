@@ -65,7 +65,7 @@ func (t *trial) measure(records int, took time.Duration) (overhead time.Duration
 		return 0
 	}
 	t.state = waiting
-	if t.large.records < max(2*t.base.records, minRecords) { // the backlog is too small to tell, or to matter
+	if t.large.records < max(2*t.base.records, MinRecords) { // the backlog is too small to tell, or to matter
 		return 0
 	}
 	// A slow key or a warm-up can lengthen any one response, but a real overhead is part of all three.

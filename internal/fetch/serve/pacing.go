@@ -100,8 +100,8 @@ func (f *cachedFetch) limitPaced() {
 	}
 	wholeShare := limit.Total
 	if limit.Total > 1 && pacer.pace.Kind() == pace.Serial {
-		wholeShare = max(minShare, int(math.Ceil(float64(limit.Total)/partitions)))
-		limit.Total = max(limit.Total, minShare*(f.lanes.paced-f.lanes.count))
+		wholeShare = max(pace.MinRecords, int(math.Ceil(float64(limit.Total)/partitions)))
+		limit.Total = max(limit.Total, pace.MinRecords*(f.lanes.paced-f.lanes.count))
 	}
 	f.lanes.maxRecords = limit.Total
 	lag := func(p *cache.Part) int64 { return max(f.cfg.Cache.Watch().High(p.Bucket.Log)-p.Offset, 1) }

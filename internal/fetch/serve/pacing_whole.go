@@ -34,8 +34,6 @@ const (
 	longPoll = 2 * time.Second
 	// minBacklog is the offsets above which a partition has a backlog.
 	minBacklog = 16
-	// minShare is the fewest records of each partition in a response. With one, a cost for each partition would look like that of a record.
-	minShare = 8
 )
 
 // wholePacing is a connection's state for the pacing of whole partitions.
