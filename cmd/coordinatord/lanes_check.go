@@ -155,6 +155,28 @@ func optionWords(o lane.Options) string {
 	if o.ParkAfter != 0 {
 		words = append(words, "--park-after="+o.ParkAfter.String())
 	}
+	if o.OrderBy != "" {
+		words = append(words, "--order-by="+o.OrderBy)
+	}
+	if o.KeylessSpread {
+		words = append(words, "--keyless=spread")
+	}
+	if o.MaxRate != 0 {
+		words = append(words, fmt.Sprint("--max-rate=", o.MaxRate))
+	}
+	if len(o.RetryAfter) > 0 {
+		waits := make([]string, len(o.RetryAfter))
+		for i, wait := range o.RetryAfter {
+			waits[i] = wait.String()
+		}
+		words = append(words, "--retry-after="+strings.Join(waits, ","))
+	}
+	if o.SkipTo != "" {
+		words = append(words, "--then-skip-to="+o.SkipTo)
+	}
+	if o.MaxSkips != 0 {
+		words = append(words, fmt.Sprint("--max-skips-per-hour=", o.MaxSkips))
+	}
 	for _, topic := range o.DeadLetterTopics {
 		words = append(words, "--dead-letter-topic="+topic)
 	}

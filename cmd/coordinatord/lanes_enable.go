@@ -19,6 +19,10 @@ type enableFlags struct {
 	noBalance, yes        bool
 	deadLetterTopics      []string
 	parkAfter             time.Duration
+	orderBy, keyless      string
+	maxRate               int32
+	retryAfter, skipTo    string
+	maxSkips              int32
 	given                 func(flag string) bool
 }
 
@@ -38,8 +42,9 @@ whether the application is free of them, unless the group has lanes already.
 
 An option stays until a call names it, also after lanes disable. To end one, use
 --no-merge=false, --merge=false, --no-balance=false, --force=false,
---dead-letter-topic '' or --park-after 0. That time must exceed the consumers'
-commit interval plus their longest poll.`,
+--dead-letter-topic '', --order-by '', --keyless ordered, --max-rate 0,
+--retry-after '', --then-skip-to '' or --park-after 0. That last time must exceed
+the consumers' commit interval plus their longest poll.`,
 		Args: oneLaneGroup,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			update, err := f.update()
@@ -70,8 +75,15 @@ commit interval plus their longest poll.`,
 	fs.StringArrayVar(&f.deadLetterTopics, "dead-letter-topic", nil,
 		"a `topic` to which the application writes with a record's partition number; can be repeated; Spring's default names need no flag")
 	fs.DurationVar(&f.parkAfter, "park-after", 0, "find and park the key of a record that has stalled its consumer for this long; 0: never")
+	fs.StringVar(&f.orderBy, "order-by", "", "the records that stay in `order`: those with one key (key), those with one value of a header (header:NAME), or none")
+	fs.StringVar(&f.keyless, "keyless", "ordered", "records that lack the key or header stay `ordered` among themselves, or are spread over all consumers (spread)")
+	fs.Int32Var(&f.maxRate, "max-rate", 0, "serve the whole group at most so many `records` a second; 0: no limit")
+	fs.StringVar(&f.retryAfter, "retry-after", "", "deliver a parked key again after each of these `times`, such as 10s,1m,10m")
+	fs.StringVar(&f.skipTo, "then-skip-to", "", "copy a record that has failed in every retry to this `topic`, and let its key go on")
+	fs.Int32Var(&f.maxSkips, "max-skips-per-hour", 0, fmt.Sprintf("beyond so many `records` in an hour, keys stay parked; 0: %d", lane.DefaultMaxSkips))
 	f.given = fs.Changed
-	onlyOnCommandLine(cmd, "no-merge", "merge", "no-balance", "yes", "force", "dead-letter-topic", "park-after")
+	onlyOnCommandLine(cmd, "no-merge", "merge", "no-balance", "yes", "force", "dead-letter-topic", "park-after",
+		"order-by", "keyless", "max-rate", "retry-after", "then-skip-to", "max-skips-per-hour")
 	c.kafkaFlags(cmd)
 	return cmd
 }
@@ -85,23 +97,66 @@ func (f *enableFlags) update() (lane.Update, error) {
 	if err != nil {
 		return lane.Update{}, usagef("--dead-letter-topic: %w", err)
 	}
-	u := lane.Update{Mode: lane.EnabledMode(f.noMerge), Force: f.force, Merge: f.merge, NoBalance: f.noBalance, DeadLetterTopics: topics, ParkAfter: f.parkAfter}
-	for field, named := range map[lane.Fields]bool{
-		lane.FieldNoMerge:          f.given("no-merge") || f.merge, // each of the two ends the other
-		lane.FieldMerge:            f.given("merge") || f.noMerge,
-		lane.FieldNoBalance:        f.given("no-balance"),
-		lane.FieldForce:            f.given("force"),
-		lane.FieldDeadLetterTopics: f.given("dead-letter-topic"),
-		lane.FieldParkAfter:        f.given("park-after"),
-	} {
-		if !named {
-			u.Keep |= field
+	spread, err := laneconfig.ParseKeyless(f.keyless)
+	if err != nil {
+		return lane.Update{}, usagef("--keyless: %w", err)
+	}
+	waits, err := parseDurations(f.retryAfter)
+	if err != nil {
+		return lane.Update{}, usagef("--retry-after: %w", err)
+	}
+	u := lane.Update{
+		Mode: lane.EnabledMode(f.noMerge), Force: f.force, Merge: f.merge, NoBalance: f.noBalance, DeadLetterTopics: topics, ParkAfter: f.parkAfter,
+		OrderBy: f.orderBy, KeylessSpread: spread, MaxRate: f.maxRate, RetryAfter: waits, SkipTo: f.skipTo, MaxSkips: f.maxSkips,
+	}
+	if !f.given("no-merge") && !f.merge { // each of the two ends the other
+		u.Keep |= lane.FieldNoMerge
+	}
+	if !f.given("merge") && !f.noMerge {
+		u.Keep |= lane.FieldMerge
+	}
+	for _, o := range optionFlags {
+		if !f.given(o.flag) {
+			u.Keep |= o.field
+		}
+		alone := lane.Update{Options: u.Options, Keep: ^o.field}
+		if err := alone.Apply(lane.Switch{}).Validate(); err != nil {
+			return lane.Update{}, usagef("--%s: %w", o.flag, err)
 		}
 	}
-	if err := u.Validate(); err != nil {
-		return lane.Update{}, usagef("--park-after: %w", err)
-	}
 	return u, nil
+}
+
+// optionFlags has the flags that each set one field of a switch.
+var optionFlags = []struct {
+	flag  string
+	field lane.Fields
+}{
+	{"no-balance", lane.FieldNoBalance},
+	{"force", lane.FieldForce},
+	{"dead-letter-topic", lane.FieldDeadLetterTopics},
+	{"park-after", lane.FieldParkAfter},
+	{"order-by", lane.FieldOrderBy},
+	{"keyless", lane.FieldKeyless},
+	{"max-rate", lane.FieldMaxRate},
+	{"retry-after", lane.FieldRetryAfter},
+	{"then-skip-to", lane.FieldSkipTo},
+	{"max-skips-per-hour", lane.FieldMaxSkips},
+}
+
+// parseDurations parses times with commas between them. The empty text has none.
+func parseDurations(text string) (all []time.Duration, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	for part := range strings.SplitSeq(text, ",") {
+		d, err := time.ParseDuration(strings.TrimSpace(part))
+		if err != nil {
+			return nil, fmt.Errorf("%.50q is no time such as 10s or 5m", part)
+		}
+		all = append(all, d)
+	}
+	return all, nil
 }
 
 // askAboutHabits prints the habits that no request shows. On a terminal it fails unless the operator vouches for the application, or the

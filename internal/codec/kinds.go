@@ -70,7 +70,7 @@ const (
 	KindMarkedHome = 54 // as KindHome, with the mark of the group's guard members
 	KindViewStarts = 55 // where a group has begun in the real partitions of views
 
-	KindFlagSwitch = 56 // as KindParkOptions, for a switch that remembers the mode no-merge, or has no balancing
+	KindSwitchV2 = 56 // as KindParkOptions, with the options that v0.5.0 does not have
 )
 
 // ErrFormat means that a record was written by a newer release.

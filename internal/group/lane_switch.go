@@ -55,7 +55,13 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		current = proposed.Switch()
 	}
 	next := update.Apply(current)
-	next.NoMerge = next.NoMerge && (current.NoMerge || m.leader.Config.Reached(version.V2))
+	// The log has the newest layout only if every daemon knows it, even while a new leader has yet to learn the cluster version.
+	onlyV1 := !m.leader.Config.Reached(version.V2) && !image.NewLaneSwitch(name, current).V2
+	tooEarly := onlyV1 && !next.FitV1()
+	if onlyV1 {
+		next = next.AsV1()
+		next.NoMerge = false
+	}
 	// A first split may be applied before this record, which must not pass for a forced one then.
 	maySplit := !current.ForcedOff() && m.image.Group(name).SplitPartitions() == nil
 	next.Level = next.Mode == lane.Off && !s.EndParks && (maySplit || m.lanes.MayLevel(name))
@@ -70,8 +76,8 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = invalid.Error()
 	case !cfg.Lanes.Enabled || cfg.Assign == nil:
 		refusal.Message = "this coordinator has no lanes"
-	case next.NoBalance && !current.NoBalance && !cfg.Reached(version.V2):
-		refusal.Message = lane.NoBalanceTooEarly
+	case tooEarly:
+		refusal.Message = lane.OptionTooEarly
 	case next.Mode.Enabled() && why != "":
 		refusal.Message = why
 	case m.endsParks(name, next.Mode) && !s.EndParks:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/codec/topicname"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // MaxDeadLetterTopics bounds [Options.DeadLetterTopics].
@@ -19,8 +20,8 @@ const (
 	MaxParkAfter = 24 * time.Hour
 )
 
-// NoBalanceTooEarly refuses [Options.NoBalance] while a daemon of the cluster would ignore the option, or exit at its record.
-const NoBalanceTooEarly = "some daemon's release cannot switch off the balancing of one group: upgrade every daemon first"
+// OptionTooEarly refuses an option of [NewerFields] while a daemon of the cluster would ignore it, or exit at its record.
+const OptionTooEarly = "some daemon's release does not know this option of lanes: upgrade every daemon first"
 
 // Options are an operator's choices for a group's lanes, beside the mode.
 type Options struct {
@@ -37,6 +38,24 @@ type Options struct {
 	DeadLetterTopics []string `json:"dead_letter_topics,omitempty"`
 	// ParkAfter is how long a position may stand still before the group is probed for a stuck key; 0: it never is.
 	ParkAfter time.Duration `json:"park_after,omitempty"`
+	// OrderBy is key, header:NAME or none. It is empty unless an operator has chosen, and the lanes then order by key.
+	OrderBy string `json:"order_by,omitempty"`
+	// KeylessSpread gives up the order among the records that lack the key or header.
+	KeylessSpread bool `json:"keyless_spread,omitempty"`
+	// MaxRate bounds the records that the whole group is served in a second; 0: nothing does.
+	MaxRate int32 `json:"max_rate,omitempty"`
+	Retries
+}
+
+// Order returns the rule that valid options ask for.
+func (o Options) Order() order.Rule {
+	rule, _ := order.Parse(o.OrderBy, o.KeylessSpread)
+	return rule
+}
+
+// FitV1 reports whether v0.5.0 has all of these options, or behaves as they say.
+func (o Options) FitV1() bool {
+	return !o.NoBalance && (o.OrderBy == "" || o.OrderBy == "key") && o.MaxRate == 0 && o.Retries.none()
 }
 
 // IsZero reports whether no option is set.
@@ -44,12 +63,21 @@ func (o Options) IsZero() bool { return !o.Merge && o.fitMode() }
 
 // fitMode reports whether a mode can stand for the options.
 func (o Options) fitMode() bool {
-	return !o.Force && !o.NoMerge && !o.NoBalance && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0
+	return !o.Force && !o.NoMerge && !o.NoBalance && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0 &&
+		o.OrderBy == "" && !o.KeylessSpread && o.MaxRate == 0 && o.Retries.none()
 }
 
-// Validate returns an error unless the dead-letter topics are legal names, sorted, distinct, and at most [MaxDeadLetterTopics], and
-// ParkAfter is 0 or within its bounds.
+// Validate returns an error unless each option is within its bounds, and the dead-letter topics are legal names, sorted and distinct.
 func (o Options) Validate() error {
+	if _, err := order.Parse(o.OrderBy, o.KeylessSpread); err != nil {
+		return err
+	}
+	if o.MaxRate < 0 {
+		return errors.New("the rate must be a positive number of records a second, or 0 for no limit")
+	}
+	if err := o.Retries.validate(); err != nil {
+		return err
+	}
 	if o.ParkAfter != 0 && (o.ParkAfter < MinParkAfter || o.ParkAfter > MaxParkAfter) {
 		return fmt.Errorf("the time after which a key is parked must be between %v and %v, or 0 for never", MinParkAfter, MaxParkAfter)
 	}
@@ -82,6 +110,16 @@ type Switch struct {
 // ForcedOff reports whether lanes merge at once, without a wait until they are level.
 func (s Switch) ForcedOff() bool { return s.Mode == Off && !s.Level }
 
+// AsV1 returns the switch with the order that it has in v0.5.0, whose lanes order by key whatever the partitioner, and spread the records
+// without one. A switch that does not enable lanes has no order there.
+func (s Switch) AsV1() Switch {
+	s.OrderBy, s.KeylessSpread = "", s.Mode.Enabled()
+	if s.Mode.Enabled() {
+		s.OrderBy = "key"
+	}
+	return s
+}
+
 // ModeOnly returns the meaning of a mode that is stored without options, as v0.3.0 stores it: there, On merges every group.
 func ModeOnly(group string, mode Mode) Switch {
 	return Switch{Mode: mode, Merge: mode == On && !MergesByDefault(group)}
@@ -93,7 +131,7 @@ func (s Switch) IsModeOnly(group string) bool {
 }
 
 // Fields is a set of the fields of a [Switch]. Its values are sent between daemons.
-type Fields uint8
+type Fields uint16
 
 // The fields.
 const (
@@ -105,8 +143,16 @@ const (
 	// FieldNoMerge is the choice between the modes On and NoMerge. An update that keeps it switches lanes on as they last were.
 	FieldNoMerge
 	FieldNoBalance
+	FieldOrderBy
+	FieldKeyless
+	FieldMaxRate
+	FieldRetryAfter
+	FieldSkipTo
+	FieldMaxSkips
 
-	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics | FieldParkAfter | FieldNoBalance
+	// NewerFields are those that v0.5.0 does not know.
+	NewerFields  = FieldNoBalance | FieldOrderBy | FieldKeyless | FieldMaxRate | FieldRetryAfter | FieldSkipTo | FieldMaxSkips
+	OptionFields = FieldForce | FieldMerge | FieldDeadLetterTopics | FieldParkAfter | NewerFields
 )
 
 // Update replaces the fields of a group's switch, except those in Keep.
@@ -138,23 +184,26 @@ func (u Update) Apply(s Switch) Switch {
 			s.Mode = EnabledMode(noMerge)
 		}
 	}
-	if u.Keep&FieldForce == 0 {
-		s.Force = u.Force
+	replace(u, FieldForce, &s.Force, u.Force)
+	replace(u, FieldMerge, &s.Merge, u.Merge)
+	replace(u, FieldNoBalance, &s.NoBalance, u.NoBalance)
+	replace(u, FieldParkAfter, &s.ParkAfter, u.ParkAfter)
+	replace(u, FieldOrderBy, &s.OrderBy, strings.Clone(u.OrderBy))
+	replace(u, FieldKeyless, &s.KeylessSpread, u.KeylessSpread)
+	replace(u, FieldMaxRate, &s.MaxRate, u.MaxRate)
+	replace(u, FieldRetryAfter, &s.RetryAfter, slices.Clone(u.RetryAfter))
+	replace(u, FieldSkipTo, &s.SkipTo, strings.Clone(u.SkipTo))
+	replace(u, FieldMaxSkips, &s.MaxSkips, u.MaxSkips)
+	topics := slices.Clone(u.DeadLetterTopics)
+	for i, topic := range topics {
+		topics[i] = strings.Clone(topic)
 	}
-	if u.Keep&FieldMerge == 0 {
-		s.Merge = u.Merge
-	}
-	if u.Keep&FieldNoBalance == 0 {
-		s.NoBalance = u.NoBalance
-	}
-	if u.Keep&FieldParkAfter == 0 {
-		s.ParkAfter = u.ParkAfter
-	}
-	if u.Keep&FieldDeadLetterTopics == 0 {
-		s.DeadLetterTopics = slices.Clone(u.DeadLetterTopics)
-		for i, topic := range s.DeadLetterTopics {
-			s.DeadLetterTopics[i] = strings.Clone(topic)
-		}
-	}
+	replace(u, FieldDeadLetterTopics, &s.DeadLetterTopics, topics)
 	return s
+}
+
+func replace[T any](u Update, field Fields, stored *T, value T) {
+	if u.Keep&field == 0 {
+		*stored = value
+	}
 }

@@ -1,12 +1,18 @@
 package split
 
-// Record is a record without its value and headers.
+// Record is a record without its value.
 type Record struct {
 	Key       []byte // nil: null
 	Offset    int64
 	Timestamp int64 // as a consumer would see it, in Unix milliseconds
 	Aborted   bool  // see [Input.KeepAborted]
+
+	afterKey []byte
 }
+
+// Header returns the value of the record's last header with a name; nil if there is none, or its value is null. Like the key, it is valid
+// only during the visit.
+func (r Record) Header(name string) []byte { return lastHeader(r.afterKey, name) }
 
 // EachRecord calls visit for each record of the chunk that [Splitter.Next] has decoded. The key is valid only during the call.
 func (s *Splitter) EachRecord(visit func(Record)) {
@@ -17,6 +23,6 @@ func (s *Splitter) EachRecord(visit func(Record)) {
 			timestamp = in.header.maxTime
 		}
 		r, _ := next(in.records[e.start:e.end]) // it was decoded before
-		visit(Record{r.key, e.offset, timestamp, in.aborted})
+		visit(Record{r.key, e.offset, timestamp, in.aborted, in.records[int(e.start)+r.afterKey : e.end]})
 	}
 }

@@ -9,6 +9,7 @@ import (
 type record struct {
 	size      int   // bytes, its own length included
 	body      int   // index at which the length of the key begins
+	afterKey  int   // index at which the length of the value begins
 	delta     int64 // of its offset from the batch's
 	timeDelta int64
 	key       []byte // nil: null
@@ -41,7 +42,40 @@ func next(records []byte) (r record, err error) {
 	if size >= 0 {
 		r.key = records[at : at+int(size)]
 	}
+	r.afterKey = at + len(r.key)
 	return r, nil
+}
+
+// lastHeader returns the value of the last header with a name, given the bytes of a record after its key. It returns nil if there is no
+// such header, or its value is null. Broken headers count as missing; it is for the consumer to refuse them.
+func lastHeader(afterKey []byte, name string) (value []byte) {
+	_, at := field(afterKey, 0)
+	if at < 0 {
+		return nil
+	}
+	count, at := varint(afterKey, at)
+	for ; count > 0 && at >= 0; count-- {
+		var key, v []byte
+		if key, at = field(afterKey, at); at < 0 {
+			break
+		}
+		if v, at = field(afterKey, at); at >= 0 && string(key) == name {
+			value = v
+		}
+	}
+	return value
+}
+
+// field reads the length at an index of b and as many bytes. It returns the index after them, or -1 if b is too short.
+func field(b []byte, at int) ([]byte, int) {
+	size, at := varint(b, at)
+	switch {
+	case at < 0 || size > int64(len(b)-at):
+		return nil, -1
+	case size < 0:
+		return nil, at
+	}
+	return b[at : at+int(size)], at + int(size)
 }
 
 // varint reads the number at an index of b and returns the index after it, or -1 if there is none. Most numbers of a record have one

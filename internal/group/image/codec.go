@@ -211,7 +211,7 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readLaneTrust(&r)
 	case codec.KindLaneTrustStarts:
 		rec = readLaneTrustStarts(&r)
-	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch, codec.KindFlagSwitch:
+	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch, codec.KindSwitchV2:
 		rec = readLaneOptions(&r, kind)
 	case codec.KindParkUpdate:
 		rec = readParkUpdate(&r)

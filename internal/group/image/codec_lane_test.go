@@ -50,9 +50,12 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 	txn.Shared = &txnShared
 	return map[string]Record{
 		"split_image_transactional": &txn,
-		"lane_switch_no_merge":      &LaneSwitch{Group: "billing", Mode: lane.Off, Options: &lane.Options{NoMerge: true, ParkAfter: lane.MinParkAfter}, Level: true},
-		"lane_switch_no_balance":    &LaneSwitch{Group: "billing", Mode: lane.On, Options: &lane.Options{NoBalance: true}},
-		"lane_switch_level":         &LaneSwitch{Group: "billing", Mode: lane.Off, Options: &lane.Options{}, Level: true},
+		"lane_switch_no_merge":      &LaneSwitch{Group: "billing", Mode: lane.Off, Options: &lane.Options{NoMerge: true, ParkAfter: lane.MinParkAfter}, Level: true, V2: true},
+		"lane_switch_newer_options": &LaneSwitch{Group: "billing", Mode: lane.On, V2: true, Options: &lane.Options{
+			NoBalance: true, OrderBy: "header:invoice", KeylessSpread: true, MaxRate: 60,
+			RetryAfter: []time.Duration{time.Second, time.Minute}, SkipTo: "orders-dead", MaxSkips: 3,
+		}},
+		"lane_switch_level": &LaneSwitch{Group: "billing", Mode: lane.Off, Options: &lane.Options{}, Level: true},
 		"shared_update_transactional": &RangeUpdate{Group: "billing", Sequence: 303, Changes: []RangeChange{
 			{Kind: ChangeTransactional, Topic: "orders", ID: id, Range: keyrange.Whole(), Until: -1},
 		}},

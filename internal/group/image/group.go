@@ -1,6 +1,10 @@
 package image
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/lane/order"
+)
 
 // Group is the replicated state of a group. Only records change it.
 type Group struct {
@@ -20,6 +24,7 @@ type Group struct {
 	Staged       []Staged    // offsets of undecided transactions, in the order of the log; nil: none
 	Positions    *Positions  // of partitions without a commit; nil: none
 	ViewStarts   []ViewStart // never changed, only replaced
+	Order        order.Rule  // gives the slots of its lanes, parks and progress their meaning
 
 	index map[string]int // member id → index in Members; nil for a small group
 	place int            // index in State.order

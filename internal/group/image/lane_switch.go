@@ -17,6 +17,8 @@ type LaneSwitch struct {
 	Mode    lane.Mode     // Default without an option removes the switch
 	Options *lane.Options `json:",omitempty"` // nil: those of [lane.ModeOnly], in the format of v0.3.0
 	Level   bool          `json:",omitempty"` // see [lane.Switch]; it needs Options
+	// V2 says that the record has the newest layout, and needs Options. In the others the order is that of [lane.Switch.AsV1].
+	V2 bool `json:",omitempty"`
 }
 
 func (*LaneSwitch) record() {}
@@ -24,7 +26,12 @@ func (*LaneSwitch) record() {}
 // NewLaneSwitch returns the record of a switch, in the oldest format that can hold it.
 func NewLaneSwitch(group string, s lane.Switch) *LaneSwitch {
 	r := &LaneSwitch{Group: group, Mode: s.Mode, Level: s.Level}
-	if s.Level || !s.IsModeOnly(group) {
+	v1 := s.AsV1()
+	r.V2 = !s.FitV1() || s.NoMerge || s.OrderBy != v1.OrderBy || s.KeylessSpread != v1.KeylessSpread
+	if !r.V2 {
+		s.OrderBy, s.KeylessSpread = "", false
+	}
+	if r.V2 || s.Level || !s.IsModeOnly(group) {
 		r.Options = &s.Options
 	}
 	return r
@@ -33,9 +40,13 @@ func NewLaneSwitch(group string, s lane.Switch) *LaneSwitch {
 // Switch returns the switch that the record stores.
 func (r *LaneSwitch) Switch() lane.Switch {
 	if r.Options == nil {
-		return lane.ModeOnly(r.Group, r.Mode)
+		return lane.ModeOnly(r.Group, r.Mode).AsV1()
 	}
-	return lane.Switch{Mode: r.Mode, Options: *r.Options, Level: r.Level}
+	s := lane.Switch{Mode: r.Mode, Options: *r.Options, Level: r.Level}
+	if !r.V2 {
+		return s.AsV1()
+	}
+	return s
 }
 
 // LaneSwitch returns the switch that is stored for a group, or the zero value.
@@ -65,8 +76,8 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 	switch {
 	case r.Options == nil:
 		kind = codec.KindLaneSwitch
-	case r.Options.NoMerge || r.Options.NoBalance:
-		kind = codec.KindFlagSwitch
+	case r.V2:
+		kind = codec.KindSwitchV2
 	case r.Level:
 		kind = codec.KindLevelSwitch
 	case r.Options.ParkAfter != 0:
@@ -80,13 +91,33 @@ func appendLaneSwitch(dst []byte, r *LaneSwitch) []byte {
 			dst = codec.AppendString(dst, topic)
 		}
 	}
-	if kind == codec.KindParkOptions || kind == codec.KindLevelSwitch || kind == codec.KindFlagSwitch {
+	if kind == codec.KindParkOptions || kind == codec.KindLevelSwitch || kind == codec.KindSwitchV2 {
 		dst = codec.AppendVarint(dst, int64(r.Options.ParkAfter))
 	}
-	if kind == codec.KindFlagSwitch {
-		dst = appendFlag(appendFlag(appendFlag(dst, r.Level), r.Options.NoMerge), r.Options.NoBalance)
+	if kind == codec.KindSwitchV2 {
+		dst = appendNewerOptions(appendFlag(dst, r.Level), r.Options)
 	}
 	return dst
+}
+
+func appendNewerOptions(dst []byte, o *lane.Options) []byte {
+	dst = appendFlag(appendFlag(dst, o.NoMerge), o.NoBalance)
+	dst = appendFlag(codec.AppendString(dst, o.OrderBy), o.KeylessSpread)
+	dst = binary.AppendUvarint(codec.AppendVarint(dst, int64(o.MaxRate)), uint64(len(o.RetryAfter)))
+	for _, wait := range o.RetryAfter {
+		dst = codec.AppendVarint(dst, int64(wait))
+	}
+	return codec.AppendVarint(codec.AppendString(dst, o.SkipTo), int64(o.MaxSkips))
+}
+
+func readNewerOptions(r *reader, o *lane.Options) {
+	o.NoMerge, o.NoBalance = r.flag(), r.flag()
+	o.OrderBy, o.KeylessSpread = r.Name(), r.flag()
+	o.MaxRate = r.Int32()
+	for range r.Count(1) {
+		o.RetryAfter = append(o.RetryAfter, time.Duration(r.Varint()))
+	}
+	o.SkipTo, o.MaxSkips = r.Name(), r.Int32()
 }
 
 func readLaneOptions(r *reader, kind byte) *LaneSwitch {
@@ -99,11 +130,11 @@ func readLaneOptions(r *reader, kind byte) *LaneSwitch {
 	if kind != codec.KindLaneOptions {
 		s.Options.ParkAfter = time.Duration(r.Varint())
 	}
-	if kind == codec.KindFlagSwitch {
-		s.Level = r.flag()
-		s.Options.NoMerge, s.Options.NoBalance = r.flag(), r.flag()
+	if kind == codec.KindSwitchV2 {
+		s.V2, s.Level = true, r.flag()
+		readNewerOptions(r, s.Options)
 	}
-	fitsOlderKind := kind == codec.KindParkOptions && s.Options.ParkAfter == 0 || kind == codec.KindFlagSwitch && !s.Options.NoMerge && !s.Options.NoBalance
+	fitsOlderKind := kind == codec.KindParkOptions && s.Options.ParkAfter == 0 || s.V2 && !NewLaneSwitch(s.Group, s.Switch()).V2
 	if s.Options.Validate() != nil || fitsOlderKind || (s.Level || s.Options.NoMerge) && s.Mode != lane.Off {
 		r.Fail(codec.ErrRange)
 	}

@@ -76,7 +76,7 @@ func TestLanesForALoadMergeOnceBalancingIsOff(t *testing.T) {
 func TestBalancingIsSwitchedOffOnlyIfAllDaemonsKnowTheRecord(t *testing.T) {
 	common := version.V1
 	w := newLaneWorld(t, func(c *group.Config) { c.ClusterVersion = func() version.Version { return common } })
-	require.Equal(t, event.SetLanesResult{Code: image.InvalidConfig, Message: lane.NoBalanceTooEarly}, w.setNoBalance(true))
+	require.Equal(t, event.SetLanesResult{Code: image.InvalidConfig, Message: lane.OptionTooEarly}, w.setNoBalance(true))
 	common = version.V2
 	require.Zero(t, w.setNoBalance(true))
 	require.True(t, w.Leader.Image().LaneSwitch(w.group).NoBalance)

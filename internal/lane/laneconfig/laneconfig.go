@@ -19,6 +19,15 @@ const (
 	DeadLetterTopics = "coordinatord.lanes.dead.letter.topics"
 	// ParkAfter is the option of that name, in milliseconds.
 	ParkAfter = "coordinatord.lanes.park.after.ms"
+	// OrderBy is key, header:NAME or none, and Keyless is ordered or spread.
+	OrderBy = "coordinatord.lanes.order.by"
+	Keyless = "coordinatord.lanes.keyless"
+	// MaxRate is in records a second.
+	MaxRate = "coordinatord.lanes.max.rate"
+	// RetryAfter, milliseconds with commas, SkipTo and MaxSkips are the fields of [lane.Retries].
+	RetryAfter = "coordinatord.lanes.retry.after.ms"
+	SkipTo     = "coordinatord.lanes.then.skip.to"
+	MaxSkips   = "coordinatord.lanes.max.skips.per.hour"
 	// EndParks, true beside a change of the mode, switches lanes off by force; see [lane.Update]. It cannot be read.
 	EndParks = "coordinatord.lanes.end.parks"
 	// KeepNoMerge, true beside the mode on or no-merge, has the leader choose the one of the two that the group last had. It cannot be read.

@@ -1,8 +1,10 @@
 package laneconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +14,7 @@ import (
 )
 
 // Writable are the configs that operators can set.
-var Writable = []string{Mode, Force, Merge, DeadLetterTopics, ParkAfter, NoBalance}
+var Writable = []string{Mode, Force, Merge, DeadLetterTopics, ParkAfter, NoBalance, OrderBy, Keyless, MaxRate, RetryAfter, SkipTo, MaxSkips}
 
 // Modifiers are the configs that qualify a change of the [Mode], and are not stored.
 var Modifiers = []string{EndParks, KeepNoMerge}
@@ -36,6 +38,18 @@ func Set(u *lane.Update, name string, value *string) (err error) {
 		u.DeadLetterTopics, err = parseTopics(value)
 	case ParkAfter:
 		u.ParkAfter, err = parseParkAfter(value)
+	case OrderBy:
+		u.OrderBy = text(value)
+	case Keyless:
+		u.KeylessSpread, err = ParseKeyless(text(value))
+	case MaxRate:
+		u.MaxRate, err = parseCount(value)
+	case RetryAfter:
+		u.RetryAfter, err = parseWaits(text(value))
+	case SkipTo:
+		u.SkipTo = text(value)
+	case MaxSkips:
+		u.MaxSkips, err = parseCount(value)
 	case EndParks:
 		u.EndParks, err = parseBool(value)
 	case KeepNoMerge:
@@ -46,7 +60,7 @@ func Set(u *lane.Update, name string, value *string) (err error) {
 	default:
 		return fmt.Errorf("%.250q is no config of lanes that can be set", name)
 	}
-	switch {
+	switch err = cmp.Or(err, u.Validate()); {
 	case err != nil:
 		return fmt.Errorf("%s: %w", name, err)
 	case u.Keep&field != field:
@@ -59,7 +73,8 @@ func Set(u *lane.Update, name string, value *string) (err error) {
 // fields has the field of each [Writable] config.
 var fields = map[string]lane.Fields{
 	Mode: lane.FieldMode, Force: lane.FieldForce, Merge: lane.FieldMerge, DeadLetterTopics: lane.FieldDeadLetterTopics, ParkAfter: lane.FieldParkAfter,
-	NoBalance: lane.FieldNoBalance,
+	NoBalance: lane.FieldNoBalance, OrderBy: lane.FieldOrderBy, Keyless: lane.FieldKeyless, MaxRate: lane.FieldMaxRate,
+	RetryAfter: lane.FieldRetryAfter, SkipTo: lane.FieldSkipTo, MaxSkips: lane.FieldMaxSkips,
 }
 
 // Configs returns the names and values from which [Set] builds an update. Its mode must not be [lane.Default].
@@ -110,8 +125,40 @@ func parseParkAfter(value *string) (time.Duration, error) {
 	if err != nil {
 		return 0, fmt.Errorf("must be a number of milliseconds, at most %d", lane.MaxParkAfter.Milliseconds())
 	}
-	o := lane.Options{ParkAfter: time.Duration(millis) * time.Millisecond}
-	return o.ParkAfter, o.Validate()
+	return time.Duration(millis) * time.Millisecond, nil
+}
+
+// text returns "" for a config that is deleted.
+func text(value *string) string { return *cmp.Or(value, new("")) }
+
+// ParseKeyless parses a value of [Keyless], and reports whether it is spread. The empty text means ordered.
+func ParseKeyless(text string) (spread bool, err error) {
+	if text != "" && text != "ordered" && text != "spread" {
+		return false, errors.New("must be ordered or spread")
+	}
+	return text == "spread", nil
+}
+
+func parseCount(value *string) (int32, error) {
+	n, err := strconv.ParseUint(*cmp.Or(value, new("0")), 10, 31)
+	if err != nil {
+		return 0, fmt.Errorf("must be a whole number from 0 to %d", math.MaxInt32)
+	}
+	return int32(n), nil
+}
+
+func parseWaits(text string) (waits []time.Duration, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	for _, part := range strings.SplitN(text, ",", lane.MaxRetries+1) {
+		millis, err := strconv.ParseInt(strings.TrimSpace(part), 10, 32)
+		if err != nil {
+			return nil, fmt.Errorf("must be up to %d numbers of milliseconds, with commas between them", lane.MaxRetries)
+		}
+		waits = append(waits, time.Duration(millis)*time.Millisecond)
+	}
+	return waits, nil
 }
 
 func parseTopics(value *string) ([]string, error) {
@@ -152,6 +199,25 @@ func (g *Group) Config(name string) (value string, set bool) {
 		return strings.Join(g.DeadLetterTopics, ","), len(g.DeadLetterTopics) > 0
 	case ParkAfter:
 		return fmt.Sprint(g.ParkAfter.Milliseconds()), g.ParkAfter != 0
+	case OrderBy:
+		return g.OrderBy, g.OrderBy != ""
+	case Keyless:
+		if g.KeylessSpread {
+			return "spread", true
+		}
+		return "ordered", false
+	case MaxRate:
+		return fmt.Sprint(g.MaxRate), g.MaxRate != 0
+	case RetryAfter:
+		millis := make([]string, len(g.RetryAfter))
+		for i, wait := range g.RetryAfter {
+			millis[i] = fmt.Sprint(wait.Milliseconds())
+		}
+		return strings.Join(millis, ","), len(millis) > 0
+	case SkipTo:
+		return g.SkipTo, g.SkipTo != ""
+	case MaxSkips:
+		return fmt.Sprint(g.MaxSkips), g.MaxSkips != 0
 	}
 	if g.NoMergeByDefault { // tools compare the value with the one that they have set
 		return lane.On.String(), !g.BySetting

@@ -29,14 +29,19 @@ type switchRequest struct {
 type laneSwitch struct {
 	Group  string       `json:"group"`
 	Update *lane.Update `json:"update,omitempty"`
+	// Sets has those of [lane.NewerFields] that the update replaces. They are not in its Keep, which v0.5.0 sends without them.
+	Sets lane.Fields `json:"sets,omitempty"`
 }
 
 // UpdateLanes implements gateway.LaneAdmin.
 func (svc *Service) UpdateLanes(ctx context.Context, group string, update lane.Update) error {
-	if update.NoBalance && svc.node.ClusterVersion() < version.V2 { // an older leader would drop the field, and report success
-		return fmt.Errorf("%w: %s", laneconfig.ErrRefused, lane.NoBalanceTooEarly)
+	sets := lane.NewerFields &^ update.Keep
+	ordersKeyless := sets&lane.FieldKeyless != 0 && !update.KeylessSpread
+	if (!update.FitV1() || ordersKeyless) && svc.node.ClusterVersion() < version.V2 { // an older leader would drop the field, and report success
+		return fmt.Errorf("%w: %s", laneconfig.ErrRefused, lane.OptionTooEarly)
 	}
-	_, err := opSwitch.AtLeader(ctx, svc.cfg.Admin, switchRequest{&laneSwitch{group, &update}})
+	update.Keep &^= lane.NewerFields
+	_, err := opSwitch.AtLeader(ctx, svc.cfg.Admin, switchRequest{&laneSwitch{group, &update, sets}})
 	return err
 }
 
@@ -44,7 +49,9 @@ func (svc *Service) serveSwitch(ctx context.Context, req switchRequest) (admin.N
 	if req.Switch == nil || req.Switch.Update == nil || req.Switch.Update.Mode > lane.Off {
 		return admin.None{}, admin.ErrMalformed
 	}
-	return admin.None{}, svc.storeLaneSwitch(ctx, req.Switch.Group, *req.Switch.Update)
+	update := *req.Switch.Update
+	update.Keep |= lane.NewerFields &^ req.Switch.Sets
+	return admin.None{}, svc.storeLaneSwitch(ctx, req.Switch.Group, update)
 }
 
 // ListLanes implements gateway.LaneAdmin.
