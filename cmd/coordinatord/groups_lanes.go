@@ -26,7 +26,7 @@ func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
 	if l.UsefulConsumers > l.Members { // otherwise a note says so
 		lines += prefixed(fmt.Sprintf("up to %d consumers can be of use: ", l.UsefulConsumers), l.UsefulReason) + "\n"
 	}
-	lines += rollbackLine(g)
+	lines += rateLines(g) + rollbackLine(g)
 	if _, err := fmt.Fprintf(a.stdout, "lanes %s: %s\n%s", printable(l.Mode), state, lines); err != nil || g.Shared == nil {
 		return err
 	}

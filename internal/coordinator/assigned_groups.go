@@ -20,6 +20,7 @@ type assignedGroups struct {
 	groups map[string]assignedGroup
 	// subscribers has the groups with lanes switched on, by the clients of their members. A list is replaced, never changed.
 	subscribers map[lane.Client][]lane.Subscriber
+	limited     limitedGroups
 
 	changed chan struct{} // capacity 1: subscriptions have changed
 }
@@ -118,6 +119,7 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	default:
 		return
 	}
+	s.limited.follow(m, name)
 	g, ok := assignedGroupOf(m, name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,6 +192,7 @@ func (s *assignedGroups) signalChange() {
 
 // load replaces all groups with the groups in a state machine's image.
 func (s *assignedGroups) load(m *group.Machine) {
+	s.limited.load(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.groups)

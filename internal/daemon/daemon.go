@@ -17,6 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/rates"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -102,6 +103,7 @@ type process struct {
 	homes    *homeservice.Service
 	lanes    *laneservice.Service
 	fence    *fencing.Service
+	rates    *rates.Service
 	scaling  *streamsservice.Service
 	views    *viewservice.Service
 

@@ -39,6 +39,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Lanes.Enabled = true
 	groups.Lanes.Inspects = true
 	groups.Lanes.Fenced = true
+	groups.Lanes.RateUse = p.rates.Use
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Layout = p.views.Layout
 	bridge, err := p.homes.Open(registry)
@@ -168,6 +169,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Readers:      &p.fetches.Notes,
 		Truncations:  p.truncations,
 		Fence:        p.fence,
+		Rates:        p.rates,
 		Views:        p.views.Registry,
 		Scaling:      p.scaling,
 		Lanes:        p.loop.Load(),

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
+	"github.com/coordinatord/coordinatord/internal/cluster/rates"
 	"github.com/coordinatord/coordinatord/internal/cluster/replicated"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/gateway"
@@ -65,6 +66,7 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 		},
 		CutOff: func() bool { return p.lanes.Doubt() != nil },
 	})
+	p.rates = rates.New(p, p.admin)
 	p.reporter.Attach(report.Parts{
 		Source: p.source, Watch: p.watch, Meter: meter, Fetches: p.fetches, Homes: p.homes, Lanes: p.lanes, Streams: p.scaling, Views: p.views,
 	}, registry)
@@ -74,7 +76,7 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 func (p *process) runServices() {
 	p.lanes.FollowRangeGroups()
 	p.scaling.Start(p.store.Load())
-	for _, run := range []func(context.Context){p.reporter.Run, p.fetches.Run, p.fence.Run, p.homes.Run, p.scaling.Run, p.views.Run} {
+	for _, run := range []func(context.Context){p.reporter.Run, p.fetches.Run, p.fence.Run, p.rates.Run, p.homes.Run, p.scaling.Run, p.views.Run} {
 		p.workers.Go(func() { run(p.ctx) })
 	}
 }

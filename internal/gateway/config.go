@@ -77,6 +77,8 @@ type Config struct {
 	Truncations *truncation.Guard
 	// Fence keeps members from fetching lanes beyond what they were served. nil: they may.
 	Fence serve.Fence
+	// Rates limits the records that groups are served in a second. nil: none is limited.
+	Rates serve.Rates
 	// Readers notes how clients fetch. May be nil.
 	Readers *readers.Registry
 	// Transactions delays EndTxn and InitProducerId until the outcome of staged offsets is replicated. nil: both are forwarded at once.

@@ -162,7 +162,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	s.initFeatures()
 	s.fetch = serve.New(s.ctx, serve.Config{
 		Metadata: dir.metadata, Cache: s.cache, LaneTables: s.catalog.LaneTables, Truncations: s.cfg.Truncations, Unpaced: cfg.UnpacedLanes, Log: log,
-		Scope: s.catalog.ScopeOf, Doubt: s.laneDoubt, Budget: s.wire.Budget, Fence: cfg.Fence, Subscribers: s.catalog.Subscribers,
+		Scope: s.catalog.ScopeOf, Doubt: s.laneDoubt, Budget: s.wire.Budget, Fence: cfg.Fence, Subscribers: s.catalog.Subscribers, Rates: cfg.Rates,
 	})
 	return s, nil
 }

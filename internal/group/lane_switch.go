@@ -80,6 +80,8 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = lane.OptionTooEarly
 	case next.Mode.Enabled() && why != "":
 		refusal.Message = why
+	case next.MaxRate > 0 && m.lanesOnIn(name, next.Mode) && hasWorkers(group.Image):
+		refusal.Message = workersAndRate
 	case m.endsParks(name, next.Mode) && !s.EndParks:
 		refusal.Message = parksText(group.Image.Parked())
 	default:

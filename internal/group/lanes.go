@@ -189,10 +189,14 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	}
 	m.admission.describeRefusal(m.groupNamed(name), &d)
 	m.describeUse(&d)
+	m.describeRate(&d)
 	m.describeProbe(&d)
 	if d.Mode != configured {
 		d.Mode = configured
 		d.Notes = append(d.Notes, "no partition is split further during the group's hand-over between the daemon and Kafka; on Kafka it has no lanes")
+		if m.MaxRate(name) > 0 {
+			d.Notes = append(d.Notes, rateEndsOnKafka)
+		}
 	}
 	return &d
 }

@@ -22,6 +22,9 @@ func (m *Machine) release(ev event.Release) {
 	if before := m.lanes.Releases[name]; before != nil && before.Returns && m.isAtKafka(name) {
 		before.Returns = false
 		m.reportDivided(m.image.Group(name))
+		if m.MaxRate(name) > 0 {
+			m.leader.Notice(event.Notice{Kind: event.RateLimitEnded, Group: name, Reason: rateEndsOnKafka})
+		}
 	}
 	state := m.setRelease(name, ev.Step)
 	if ev.Step == event.ReleaseRevoke {

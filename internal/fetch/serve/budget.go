@@ -51,6 +51,10 @@ func (f *cachedFetch) capCache(maxBytes int) int {
 
 // capBroker limits a request for the broker's part.
 func (f *cachedFetch) capBroker(req *kmsg.FetchRequest) (capped bool) {
+	if f.limit.bucket != nil {
+		f.askForOneBatch(req)
+		return true
+	}
 	limit, wanted := min(f.cfg.Budget.Share(), maxBrokerShare)+int(max(f.req.MinBytes, 0)), 0
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {

@@ -39,6 +39,7 @@ type cachedFetch struct {
 	failed     map[fetch.Log]bool // filtered partitions that the cache could not serve
 	unfiltered int                // filtered partitions in direct
 
+	limit      limitedFetch
 	lanes      lanePlan
 	parts      []cache.Part
 	cached     []cachedPartition // by part
@@ -119,6 +120,7 @@ func (f *cachedFetch) read(maxBytes int) error {
 	if c.reader == 0 {
 		c.reader = c.service.readers.Add(1)
 	}
+	f.findLimit()
 	marker, lacks := c.client.Format(f.req.Version)
 	for { // each repetition gives the broker at least one more partition, or follows a new hold, leader epoch or ACL
 		if err := f.plan(); err != nil {
@@ -138,11 +140,15 @@ func (f *cachedFetch) read(maxBytes int) error {
 		if err != nil {
 			return err
 		}
+		diverted = diverted || f.wholesFailed()
+		if !diverted {
+			f.awaitShare(deadline)
+		}
 		revoked, err := f.revoked()
 		if err != nil {
 			return err
 		}
-		if !diverted && !revoked && !f.lanesOutdated() && !f.wholesFailed() {
+		if !diverted && !revoked && !f.lanesOutdated() {
 			return nil
 		}
 		f.discard()

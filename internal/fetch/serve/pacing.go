@@ -104,6 +104,7 @@ func (f *cachedFetch) limitPaced() {
 		limit.Total = max(limit.Total, pace.MinRecords*(f.lanes.paced-f.lanes.count))
 	}
 	f.lanes.maxRecords = limit.Total
+	f.limitByShare()
 	lag := func(p *cache.Part) int64 { return max(f.cfg.Cache.Watch().High(p.Bucket.Log)-p.Offset, 1) }
 	deepest := make(map[[16]byte]int64)
 	for p := range f.eachLane {
@@ -179,7 +180,7 @@ func (f *cachedFetch) reportPaced(now time.Time) {
 			pacer.pace.Served(pacedLane(p), p.Offset, p.Limited)
 		}
 	}
-	limited = limited && records >= f.lanes.maxRecords/2
+	limited = limited && !f.limit.binds && records >= f.lanes.maxRecords/2
 	pacer.pace.Sent(records, limited, now)
 	if limited || f.lanes.count > 0 {
 		pacer.wholes.looks = maxLooks

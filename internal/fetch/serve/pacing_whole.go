@@ -44,7 +44,7 @@ type wholePacing struct {
 	groups      []lane.Subscriber // of the present fetch's client; nil: it is not paced
 }
 
-// Arrived takes each Fetch request, and reports whether it must go to [Conn.Fetch] because its whole partitions may be paced.
+// Arrived takes each Fetch request, and reports whether it must go to [Conn.Fetch] because its whole partitions may be paced or limited.
 func (c *Conn) Arrived(clientID string) bool {
 	w, cfg, now := &c.pacer.wholes, &c.service.cfg, time.Now()
 	if now.Sub(w.lastFetch) >= longPoll {
@@ -56,13 +56,25 @@ func (c *Conn) Arrived(clientID string) bool {
 		w.looks--
 		w.groups = cfg.Subscribers(c.client.Sender(clientID))
 	}
-	return w.groups != nil
+	return c.mayBeLimited(clientID, now) || w.groups != nil
 }
 
 // pacedLog returns the log of a real partition if the client is taken for a member that reads it. Among groups with the same client id and
 // host, that is the one which has last asked for its offset.
 func (c *Conn) pacedLog(clientID string, t session.Topic, p *kmsg.FetchRequestTopicPartition) (log fetch.Log, ok bool) {
-	if c.pacer.wholes.groups == nil || c.filter != nil || p.LastFetchedEpoch >= 0 {
+	if c.pacer.wholes.groups == nil {
+		return log, false
+	}
+	log, ok = c.wholeLog(t, p)
+	asker, asked := c.Notes.LastUser(readers.ClientOf(clientID, c.client.Sender(clientID).Host), log.Topic, log.TopicID, p.Partition)
+	return log, ok && slices.ContainsFunc(c.pacer.wholes.groups, func(g lane.Subscriber) bool {
+		return slices.Contains(g.Topics, log.Topic) && (!asked || asker == readers.GroupKey(g.Group))
+	})
+}
+
+// wholeLog returns the log of a real partition if the cache may serve it in place of this connection's broker.
+func (c *Conn) wholeLog(t session.Topic, p *kmsg.FetchRequestTopicPartition) (log fetch.Log, ok bool) {
+	if c.filter != nil || p.LastFetchedEpoch >= 0 {
 		return log, false
 	}
 	metadata := c.service.cfg.Metadata
@@ -71,13 +83,9 @@ func (c *Conn) pacedLog(clientID string, t session.Topic, p *kmsg.FetchRequestTo
 	} else {
 		t.ID, _, _ = metadata.LookupName(t.Name)
 	}
-	asker, asked := c.Notes.LastUser(readers.ClientOf(clientID, c.client.Sender(clientID).Host), t.Name, t.ID, p.Partition)
-	member := slices.ContainsFunc(c.pacer.wholes.groups, func(g lane.Subscriber) bool {
-		return slices.Contains(g.Topics, t.Name) && (!asked || asker == readers.GroupKey(g.Group))
-	})
 	log = fetch.Log{Topic: t.Name, TopicID: t.ID, Partition: p.Partition}
 	replicas, _ := metadata.Replicas(log)
-	return log, member && t.ID != [16]byte{} && c.atReplica(replicas) && (p.CurrentLeaderEpoch < 0 || p.CurrentLeaderEpoch == replicas.Epoch)
+	return log, t.ID != [16]byte{} && c.atReplica(replicas) && (p.CurrentLeaderEpoch < 0 || p.CurrentLeaderEpoch == replicas.Epoch)
 }
 
 // findsBacklog brings the bounds of a request's paced logs up to date, and reports whether the fetch belongs here because of them. A
@@ -137,10 +145,15 @@ func (w *wholePacing) bypass() { w.bypassUntil, w.groups = time.Now().Add(bypass
 // wholePart completes the part of a whole partition, and returns nil unless it is paced. denied has the error codes of the client's ACLs.
 func (f *cachedFetch) wholePart(part *cache.Part, t fetchTopic, p *kmsg.FetchRequestTopicPartition, denied map[string]int16) *cachedLane {
 	log, ok := f.conn.pacedLog(f.clientID, t.requested, p)
+	limited := f.limit.bucket != nil && !f.limit.bypasses
+	if limited {
+		log, ok = f.conn.wholeLog(t.requested, p)
+	}
 	if !ok || f.req.Version < versionFetchBatches || denied[log.Topic] != 0 || !slices.Contains(f.rights.topics, log.Topic) {
 		return nil
 	}
-	if b, known := f.cfg.Cache.Watch().Known(log); !known || !hasBacklog(b, p.FetchOffset, f.committed()) || f.isHeldWhole(t, p.Partition, p.FetchOffset) {
+	b, known := f.cfg.Cache.Watch().Known(log)
+	if !limited && (!known || !hasBacklog(b, p.FetchOffset, f.committed())) || f.isHeldWhole(t, p.Partition, p.FetchOffset) {
 		return nil
 	}
 	part.Topic, part.Bucket = log.Topic, fetch.Bucket{Log: log}
@@ -154,7 +167,12 @@ func (f *cachedFetch) wholePart(part *cache.Part, t fetchTopic, p *kmsg.FetchReq
 func (f *cachedFetch) wholesFailed() bool {
 	for i := range f.parts {
 		p, c := &f.parts[i], &f.cached[i]
-		if c.lane != nil && c.lane.Whole && c.preferredReplica < 0 && (p.Code != 0 || f.fromCache.Size() == 0 && p.CaughtUp()) {
+		switch {
+		case c.lane == nil || !c.lane.Whole || c.preferredReplica >= 0:
+		case f.limit.bucket != nil && p.Code != 0: // the next fetch tries the cache again, since the broker's batches may be large
+			f.limit.bypasses = true
+			return true
+		case f.limit.bucket == nil && (p.Code != 0 || f.fromCache.Size() == 0 && p.CaughtUp()):
 			f.conn.pacer.wholes.bypass()
 			return true
 		}

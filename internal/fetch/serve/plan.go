@@ -62,7 +62,7 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 		}
 		if t.lanes != nil {
 			names = append(names, t.lanes.Topic)
-		} else if f.conn.pacer.wholes.groups != nil && t.view == nil {
+		} else if (f.conn.pacer.wholes.groups != nil || f.limit.bucket != nil) && t.view == nil {
 			if name := f.conn.nameOf(t.requested); name != "" {
 				names = append(names, name)
 			}
@@ -133,7 +133,7 @@ func (f *cachedFetch) plan() error {
 	f.requestEnds()
 	f.planLanes()
 	f.limitPaced()
-	if f.lanes.paced > f.lanes.count && f.conn.pacer.pace.Overhead() > 0 { // this very fetch has shown it
+	if f.limit.bucket == nil && f.lanes.paced > f.lanes.count && f.conn.pacer.pace.Overhead() > 0 { // this very fetch has shown it
 		f.conn.pacer.wholes.groups = nil
 		return f.plan()
 	}

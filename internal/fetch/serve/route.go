@@ -58,7 +58,7 @@ func (c *Conn) Fetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	filter := c.filterOf(req.Rack)
 	resolver := c.Resolver(h.ClientID)
 	needsCache := filter != nil || resolver.Scope.Confined() || c.namesCached(resolver, req) || c.holdsWhole(resolver, h.ClientID)
-	needsCache = c.findsBacklog(h.ClientID, req) || needsCache
+	needsCache = c.namesLimited(h.ClientID, req) || c.findsBacklog(h.ClientID, req) || needsCache
 	if session.Incremental(req) {
 		return c.incrementalFetch(h, req, filter, needsCache)
 	}

@@ -196,7 +196,8 @@ type Reading struct {
 	// Lowest is an offset below which it has not begun, if LowestKnown. It may be that of another reader.
 	Lowest      int64
 	LowestKnown bool
-	// Served is the offset after the last records of a lane that it has been sent; 0: none. Responses for whole partitions are not seen.
+	// Served is the offset after the last records of a lane that it has been sent; 0: none. Responses for whole partitions are seen only
+	// under a rate limit.
 	Served int64
 	// Overtaken is an offset below which it had fetched before it fetched another record that it has committed.
 	Overtaken int64
@@ -248,6 +249,7 @@ type LaneDescription struct {
 	// Useful is how many consumers the group can keep busy, and UsefulWhy the reason; 0: not known.
 	Useful    int
 	UsefulWhy string
+	Rate      *lane.RateUse  // nil: the group has no rate limit, or no measurement yet
 	Parts     *balance.Parts // of the present backlog; nil: not measured
 
 	Group     string

@@ -62,6 +62,7 @@ const (
 	ResetPoliciesDiffer NoticeKind = "reset policies of members differ"
 	SlotIsHot           NoticeKind = "hot slot"
 
+	RateLimitEnded   NoticeKind = "rate limit ended"
 	LanesSwitched    NoticeKind = "lane mode set"
 	LanesWithheld    NoticeKind = "lanes withheld"
 	LanesFellBack    NoticeKind = "lanes taken back"

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/internal/cluster/version"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // DrainPolicy decides the owner of a range that is not released in time.
@@ -83,6 +84,8 @@ type LaneConfig struct {
 	// Fenced says that the machine's owner passes [event.LanesServed] and [event.ClaimLanes], and looks into the unproven offsets of each
 	// commit first. Otherwise a member may commit any offset of its lanes.
 	Fenced bool
+	// RateUse returns the measurement of a group with a rate limit, or nil. It must not block. If it is nil, such a group counts as at its limit.
+	RateUse func(group string) *lane.RateUse
 }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).

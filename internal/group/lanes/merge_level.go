@@ -97,6 +97,9 @@ func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 	if mb := mg.memberOf(v.slowest); mb != nil {
 		still = mb.unexcused(still)
 	}
+	if mg.group.AtRate() && mg.memberOf(v.slowest) != nil && mg.isUnserved(v.slowest) { // it waits for its turn
+		still = 0
+	}
 	v.stalled = still >= stalledAfter+m.slack || v.lifts > quickLifts
 	if v.stalled && !wasStalled {
 		mg.leader.Notice(event.NoticeOf(new(mg.stallFinding(m)), mg.group.Name, mg.group.Generation))

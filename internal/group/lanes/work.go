@@ -184,6 +184,7 @@ func (pl *Planner) grainOf(ts *topicSet, copartitions []*copartitioned) lane.Gra
 // workOf returns the balancer's input for the pieces of a topic set.
 func (pl *Planner) workOf(ts *topicSet, budget func() *budget) *balance.Input {
 	in := &balance.Input{Now: pl.leader.Now, MaxOwners: max(1, pl.leader.Config.MaxOwners), Members: make([]balance.Member, len(ts.pool))}
+	in.AtRate = pl.group.AtRate()
 	in.MaySplit = func(i int, r keyrange.Range) bool {
 		may := budget().split(ts.copartitions[i], r)
 		ts.copartitions[i].limited = ts.copartitions[i].limited || !may

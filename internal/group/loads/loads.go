@@ -88,7 +88,7 @@ func Note(g *kind.Group, results []event.Backlog) (behind bool) {
 	}
 	if g.SplitsByCounts() {
 		g.Loads.UnevenUntil = 0
-	} else if behind && g.Loads.UnevenUntil < g.Leader.Now+unevenFor/2 && isUneven(g) {
+	} else if behind && !g.AtRate() && g.Loads.UnevenUntil < g.Leader.Now+unevenFor/2 && isUneven(g) {
 		g.Loads.UnevenUntil = g.Leader.Now + unevenFor
 	}
 	return behind

@@ -25,6 +25,8 @@ func (g *Group) joinError(j *event.Join) string {
 		return "key ranges are not enabled"
 	case layout.ProtocolOf(j.Protocols, false) == "":
 		return "does not offer the protocol keyrange"
+	case g.LaneState.MaxRate(g.Name) > 0:
+		return "the group has --max-rate, which cannot limit the fetches of workers"
 	case len(j.Range.Workers) == 0:
 		return "declares no worker"
 	}

@@ -167,6 +167,9 @@ func addReading(g *kind.Group, at *probe.Position) {
 	if at.Range == keyrange.Whole() && r.Fetched {
 		at.Served, at.Unseen = r.Last, true
 	}
+	if r.Fetched && g.LaneState.MaxRate(g.Name) > 0 { // a record may wait long for its turn, and all responses are seen
+		at.Served, at.Unseen = max(r.Served, r.Last), false
+	}
 	if r.Fetched && r.Last == at.Committed {
 		at.Idle = r.Idle
 	}

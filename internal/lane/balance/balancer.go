@@ -107,6 +107,11 @@ func (b *Balancer) Step(in *Input) *Decision {
 		due = due || m.busy.rate() > 0 || m.starved(in.Now)
 	}
 	b.steppedAt = in.Now
+	if in.AtRate {
+		b.cool(in)
+		b.use = Use{}
+		return nil
+	}
 	if undo := b.continueCheck(in); undo != nil {
 		return undo
 	}

@@ -14,6 +14,8 @@ type Input struct {
 	Columns   []Column
 	MaxOwners int  // of one column; at least 1
 	NoSearch  bool // the members report their slow keys themselves
+	// AtRate says that the group is served as much as its limit allows, so that no division would end a backlog sooner.
+	AtRate bool
 	// MaySplit is asked before a piece is halved, and may count the numbers that this uses. nil allows all.
 	MaySplit func(column int, r keyrange.Range) bool
 	// Scarce reports whether the halves of a piece would use up numbers, so that others are halved first. It may be nil.

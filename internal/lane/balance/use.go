@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -36,6 +37,7 @@ type Parts struct {
 	Others int // members that read other topics
 	parts  []part
 	total  float64
+	most   int // bounds the result of Limit; 0: nothing does
 }
 
 type part struct{ records, members float64 }
@@ -47,7 +49,13 @@ func (p *Parts) Limit(members float64) int {
 	for _, part := range p.parts {
 		sum += min(part.members, members*part.records/p.total)
 	}
-	return p.Others + int(math.Ceil(sum-0.05))
+	return min(p.Others+int(math.Ceil(sum-0.05)), cmp.Or(p.most, math.MaxInt))
+}
+
+// AtMost returns the parts of a group that can use no more than so many members, whatever its backlog.
+func (p Parts) AtMost(members int) *Parts {
+	p.most = members
+	return &p
 }
 
 // parts returns the parts of the pending records; nil if there are none.

@@ -68,6 +68,8 @@ type Group struct {
 
 	Probe *lane.Probe `json:"probe,omitempty"` // absent: none is running
 
+	Rate *lane.RateUse `json:"rate,omitempty"` // absent: the group has no MaxRate in force, or no measurement yet
+
 	Use
 	lane.Options
 	NoMergeByDefault bool `json:"no_merge_by_default,omitempty"` // Mode is no-merge because of the group's name

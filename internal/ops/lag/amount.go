@@ -86,6 +86,7 @@ type GroupLag struct {
 	active   time.Time // see [Group.Active]
 	turnover stall.Turnover
 	readers  progress.Readers
+	maxRate  int32
 }
 
 // isActive reports whether the group has members, or has recently had some or committed.

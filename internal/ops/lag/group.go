@@ -22,6 +22,7 @@ type Group struct {
 	Active  time.Time // its last commit or change of state
 	Topics  []Topic   // by name
 	Readers progress.Readers
+	MaxRate int32      // in records a second; 0: the group is not limited
 	App     *scale.App // nil: the group is not that of an application that is scaled in place
 }
 

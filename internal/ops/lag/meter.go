@@ -118,7 +118,7 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 		g.Members = groups[i].Members
 		g.active = groups[i].Active
 		g.turnover = groups[i].Turnover
-		g.readers = groups[i].Readers
+		g.readers, g.maxRate = groups[i].Readers, groups[i].MaxRate
 		for j := range groups[i].Topics {
 			if t := s.addTopic(g, groups[i].App, &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
 				g.Topics = append(g.Topics, t)

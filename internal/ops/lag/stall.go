@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/rate"
 	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
 )
 
@@ -25,6 +26,7 @@ func (g *GroupLag) watched(before *stall.Watch) *stall.Watch {
 			}
 		}
 	}
+	f.Turn = rate.LongestTurn(g.maxRate, g.Members, len(f.Heads))
 	return before.Next(&f)
 }
 

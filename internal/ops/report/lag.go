@@ -27,6 +27,7 @@ func (rep *Reporter) progress(ctx context.Context, names ...string) ([]lag.Group
 			g.App = st.App(im.Name)
 			g.Joins, g.Lost = rep.node.Loop().Turnover(im.Name)
 			g.Readers = rep.node.Loop().Readers(im.Name)
+			g.MaxRate = rep.node.Loop().MaxRates()[im.Name]
 			groups = append(groups, g)
 		}
 	}

@@ -66,7 +66,7 @@ func lanesJSON(d *event.LaneDescription) *laneconfig.Group {
 	}
 	g := &laneconfig.Group{
 		Group: d.Group, Mode: d.Mode.String(), BySetting: d.BySetting, Members: d.Members, Split: d.Split, Lanes: d.Lanes,
-		UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy,
+		UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy, Rate: d.Rate,
 		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault, Probe: d.Probe,
 		Spread: d.Spread, Levelling: d.Levelling, WaitsFor: d.WaitsFor,
 	}

@@ -86,6 +86,8 @@ type Facts struct {
 	Active  time.Time // its last commit or change of state
 	Members int
 	Heads   []Head
+	// Turn is how long a record may wait for the group's rate limit before it is served; 0: there is none.
+	Turn time.Duration
 	// Unmeasured reports whether a place may be missing from Heads only because its partition was not measured.
 	Unmeasured func(Place) bool
 	// Commits is the number of committed offsets, and Sum their sum. SumAtEnd is the part of it in partitions without lag.
@@ -225,7 +227,7 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 	}
 	r.met = r.met || f.Members > 0
 	failed := f.Members == 0 && (r.starts >= crashLoop || r.met && f.Lost && f.Linger == 0) || r.starts > crashLoop
-	r.overdue = r.clock.Waited >= max(Patience, f.Linger+sessionMargin) || failed && f.Now.Sub(r.due) >= Patience
+	r.overdue = r.clock.Waited >= max(Patience, f.Linger+sessionMargin)+f.Turn || failed && f.Now.Sub(r.due) >= Patience
 	r.stalled = r.stalled || r.overdue && !w.doubts(r)
 	return r
 }
@@ -247,7 +249,7 @@ func (w *Watch) Suspects() []Stall {
 			tried = w.last.Now
 		}
 		healthy := w.last.Members > 0 && (r.Evidence == Last && w.habit == commitsLast || r.Evidence == Unsubscribed && !w.last.Lost)
-		return r.stalled || !healthy && tried.Sub(r.since) >= suspectAfter
+		return r.stalled || !healthy && tried.Sub(r.since) >= suspectAfter+w.last.Turn
 	})
 }
 
