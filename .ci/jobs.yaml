@@ -282,6 +282,11 @@ targets:
     dir: test/interop
     run: suite -parallel 20 -timeout 45m ${quick:+-short} ./stuck -daemon "$DAEMON" -timelines "$TRACE" -rows "$ROWS" $PART
     jobs: [{name: quick-stuck, tier: gate, with: INTEROP=quick, shared: true}, {tier: full}]
+  - name: interop-max-rate ## part: five clients with both group protocols keep to --max-rate, on a whole partition and on lanes
+    tools: *clients
+    dir: test/interop
+    run: suite -parallel 9 -timeout 20m ./maxrate
+    jobs: [{tier: full}]
   - name: interop-lag ## part: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
     tools: *clients
     dir: test/interop

@@ -266,7 +266,9 @@ func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group s
 		}
 		return allowRepeats(keys.Spread, f.force || !f.execute)
 	}
-	return export.Copy(ctx, group)
+	report, err := export.Copy(ctx, group)
+	(&laneClient{&f.clientFlags, copier.From.Client.Client}).warnOfRate(ctx, &report)
+	return report, err
 }
 
 // importOne warns of the parked keys that the import spares, and of the keys that it takes back.

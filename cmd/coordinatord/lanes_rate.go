@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"fmt"
 
+	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
@@ -22,6 +24,18 @@ func rateLines(g *httpapi.Group) string {
 		lines = fmt.Sprintf("rate: %.0f of at most %d records a second\n", min(l.Rate.Served, float64(l.MaxRate)), l.MaxRate)
 	}
 	return lines + "rollback: " + limit + " ends with it, and with lanes disable\n"
+}
+
+// warnOfRate adds to the report of an export that the group's limit stays behind. A user who may not see the limit can still export.
+func (c *laneClient) warnOfRate(ctx context.Context, report *migrate.Copied) {
+	g, err := c.status(ctx, report.Group)
+	if err != nil || g.MaxRate == 0 || g.Mode == lane.Off.String() {
+		return
+	}
+	if report.Warning != "" {
+		report.Warning += "; "
+	}
+	report.Warning += rateText(g.MaxRate) + " does not hold on Kafka"
 }
 
 func rateText(rate int32) string { return "the limit of " + plural(int(rate), "record") + " a second" }

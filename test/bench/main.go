@@ -99,6 +99,7 @@ var measurements = slices.Concat([]measurement{
 }, laneLoads, randomLoads, []measurement{
 	{"lane-join", laneJoin},
 	{"lane-batches", laneBatches},
+	{"lane-rate", withTrio((*trio).laneRate)},
 	{"lane-commits", laneCommits},
 	{"fast-lanes", fastLanes},
 	{"fast-views", fastViews},
@@ -150,7 +151,7 @@ var alsoSelects = map[string][]string{
 	"views":           {"view-rate", "view-cpu", "view-sent", "view-speeds", "view-memory", "large-groups", "view-tail", "view-read", "view-connections"},
 	"view-conditions": {"memory-mixed", "view-memory", "view-read", "view-connections"},
 	"commits":         {"disk", "single-commits", "cluster-commits", "range-commits", "range-join", "small-requests"},
-	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches", "lane-commits", "lane-many-groups", "lane-many-members"),
+	"lanes":           append(namesOf(laneLoads), "lane-join", "lane-batches", "lane-rate", "lane-commits", "lane-many-groups", "lane-many-members"),
 	"lane-loads":      namesOf(laneLoads),
 	"lane-random":     namesOf(randomLoads),
 	"memory":          {"memory-mixed", "memory-connections", "memory-brokers", "memory-consumers"},

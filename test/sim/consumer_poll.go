@@ -214,6 +214,9 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	if to = max(h.next, p.start); to >= limit && to == h.next {
 		return nil, 0, false
 	}
+	if most = m.share(most); most == 0 {
+		return nil, 0, false
+	}
 	for ; to < limit && len(offsets) < most; to++ {
 		if served.slots.Has(p.records[to].key.slot) {
 			offsets = append(offsets, to)
@@ -225,6 +228,7 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 		m.daemon.note(fenced)
 	}
 	h.served = to
+	w.lanes.charge(len(offsets))
 	if w.lanes.delivered(h, offsets); len(offsets) > 0 {
 		h.seekByHabit(SeeksAfterPoll)
 	}

@@ -24,6 +24,7 @@ type LaneSetting struct {
 	Latest     bool          // auto.offset.reset
 	Lag        time.Duration // mean time after which a daemon has applied a table
 	ParkAfter  time.Duration // 0: no probes
+	MaxRate    int32         // that most switches set; 0: none does
 
 	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
@@ -63,6 +64,8 @@ type laneWorld struct {
 	slow      *key
 	wasByWork bool
 	byWork    bool // shares may follow the work instead of the slots
+
+	rateFreeAt time.Duration // until then the last response has used up the rate
 
 	deliveries
 	forced   bool               // the operator gives --force
@@ -181,6 +184,7 @@ func (l *laneWorld) switchGroup(name string) {
 	options := &lane.Options{Merge: mode == lane.On} // these groups merge anyway; it takes both formats of the switch through the faults
 	options.ParkAfter = l.w.ep.Setting.Lanes.ParkAfter
 	options.Force = l.forced
+	options.MaxRate = l.drawRate()
 	force := l.w.ep.Setting.Retention == 0 || l.dice.chance(500) // in the world of operators, half of the switches wait for the slowest lane
 	request := func(id event.ReqID) event.Event {
 		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: force}

@@ -113,7 +113,7 @@ func LaneProfiles() []string {
 }
 
 // WalkLanes makes the episode of lanes of a seed.
-func WalkLanes(seed uint64) *Episode { return withProbes(withParks(walkLanes(seed))) }
+func WalkLanes(seed uint64) *Episode { return withRate(withProbes(withParks(walkLanes(seed)))) }
 
 func walkLanes(seed uint64) *Episode {
 	d, p := startLanes(seed)

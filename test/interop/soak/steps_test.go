@@ -40,6 +40,7 @@ func (g *group) nextStep() step {
 		{"enable lanes", 6, mayHaveLanes && !g.lanes, g.enableLanes},
 		{"disable lanes", 1, mayHaveLanes && g.lanes && g.parked == "", g.disableLanes},
 		{"disable lanes by force", 1, mayHaveLanes && g.lanes && mayRepeat, g.forceLanesOff},
+		{"limit the rate", 2, mayHaveLanes && g.lanes, g.limitRate},
 		{"park", 3, mayHaveLanes && g.parked == "", g.park},
 		{"retry", 3, g.parked != "", g.retry},
 		{"skip", 3, g.parked != "", g.skip},

@@ -1,4 +1,5 @@
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.Map;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
@@ -21,12 +22,16 @@ public final class Listener {
     Lines.Args a = Lines.parse(argv);
     // Spring logs a stack trace for each attempt.
     ((ch.qos.logback.classic.Logger) LoggerFactory.getLogger("ROOT")).setLevel(ch.qos.logback.classic.Level.OFF);
-    Map<String, Object> config = Map.of(
+    Map<String, Object> config = new HashMap<>(Map.of(
         ConsumerConfig.BOOTSTRAP_SERVERS_CONFIG, a.bootstrap,
         ConsumerConfig.GROUP_ID_CONFIG, a.group,
-        ConsumerConfig.AUTO_OFFSET_RESET_CONFIG, "earliest",
-        ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG, a.sessionMs(),
-        ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, Lines.HEARTBEAT_MS);
+        ConsumerConfig.AUTO_OFFSET_RESET_CONFIG, "earliest"));
+    if (a.variant.equals("consumer")) {
+      config.put(ConsumerConfig.GROUP_PROTOCOL_CONFIG, "consumer");
+    } else {
+      config.put(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG, a.sessionMs());
+      config.put(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, Lines.HEARTBEAT_MS);
+    }
     ContainerProperties properties = new ContainerProperties(a.topic);
     properties.setMessageListener((MessageListener<String, String>) r -> {
       if (Fault.fails(r)) {
