@@ -48,23 +48,27 @@ func assignments(members []*Member) (n int) {
 }
 
 func TestALimitedGroupGetsItsRate(t *testing.T) {
-	batches := Java(time.Millisecond)
-	batches.PollCost = 2 * time.Second
+	batches := func(cost time.Duration) App {
+		app := Java(time.Millisecond)
+		app.PollCost = cost
+		return app
+	}
 	for name, c := range map[string]struct {
 		partitions, members, rate int
 		app                       App
 		unpaced                   bool
 		tolerance                 float64
 	}{
-		"Java on lanes":            {3, 12, 60, Java(30 * time.Millisecond), false, 0.05},
-		"librdkafka on lanes":      {3, 12, 60, Librdkafka(30 * time.Millisecond), false, 0.05},
-		"franz-go on lanes":        {3, 12, 60, Franz(30 * time.Millisecond), false, 0.05},
-		"whole partitions":         {6, 2, 60, Java(time.Millisecond), false, 0.05},
-		"without pacing":           {6, 2, 60, Librdkafka(time.Millisecond), true, 0.05},
-		"nearly saturated":         {3, 3, 90, Java(30 * time.Millisecond), false, 0.05},
-		"a sink that counts":       {6, 2, 60, Sink(time.Millisecond, 300), false, 0.05},
-		"a cost for each batch":    {4, 4, 60, batches, false, 0.25},
-		"fewer than the consumers": {3, 12, 2, Java(30 * time.Millisecond), false, 0.1},
+		"Java on lanes":               {3, 12, 60, Java(30 * time.Millisecond), false, 0.05},
+		"librdkafka on lanes":         {3, 12, 60, Librdkafka(30 * time.Millisecond), false, 0.05},
+		"franz-go on lanes":           {3, 12, 60, Franz(30 * time.Millisecond), false, 0.05},
+		"whole partitions":            {6, 2, 60, Java(time.Millisecond), false, 0.05},
+		"without pacing":              {6, 2, 60, Librdkafka(time.Millisecond), true, 0.05},
+		"nearly saturated":            {3, 3, 90, Java(30 * time.Millisecond), false, 0.05},
+		"a sink that counts":          {6, 2, 60, Sink(time.Millisecond, 300), false, 0.05},
+		"a cost for each batch":       {4, 4, 60, batches(2 * time.Second), false, 0.25},
+		"a small cost for each batch": {1, 1, 200, batches(time.Second / 2), false, 0.25},
+		"fewer than the consumers":    {3, 12, 2, Java(30 * time.Millisecond), false, 0.1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, func(b *Bench) {
@@ -123,7 +127,7 @@ func TestOnlyAGroupBelowItsRateIsBalanced(t *testing.T) {
 func TestAWaitForTheRateIsNoStall(t *testing.T) {
 	Run(t, func(b *Bench) {
 		tr := limitedTrial(b, 100, 1, 3000)
-		tr.Configure(laneconfig.ParkAfter, "20s")
+		tr.Configure(laneconfig.ParkAfter, "20000")
 		members := tr.Add(2, Java(time.Millisecond))
 		time.Sleep(30 * time.Second)
 		before := assignments(members)

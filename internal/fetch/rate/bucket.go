@@ -45,7 +45,7 @@ type Place struct {
 type Reader struct {
 	span     time.Duration // see [Bucket.Most]
 	servedAt time.Time
-	worked   time.Duration // from the last response with records to the next fetch
+	worked   time.Duration // the longest recent time from a response with records to the next fetch
 	working  bool          // that fetch has yet to come
 	waited   time.Duration // since then, for the bucket
 }
@@ -53,7 +53,9 @@ type Reader struct {
 // Arrived takes the time of a fetch.
 func (r *Reader) Arrived(now time.Time) {
 	if r.working {
-		r.worked, r.working = now.Sub(r.servedAt), false
+		// A client that fetches one response ahead shows no time after it has had to wait.
+		r.worked = min(max(now.Sub(r.servedAt), r.worked*7/8), maxSpan)
+		r.working = false
 	}
 }
 
@@ -66,7 +68,7 @@ func (r *Reader) served(full bool, now time.Time) {
 	case full:
 		span += span / 2
 	}
-	*r = Reader{span: min(span, r.worked, maxSpan), servedAt: now, working: true}
+	*r = Reader{span: min(span, r.worked), servedAt: now, worked: r.worked, working: true}
 }
 
 // Bucket is one daemon's share of a group's rate. The zero value has none. It is safe for concurrent use.
