@@ -67,7 +67,7 @@ func TestALimitedGroupGetsItsRate(t *testing.T) {
 		"nearly saturated":            {3, 3, 90, Java(30 * time.Millisecond), false, 0.05},
 		"a sink that counts":          {6, 2, 60, Sink(time.Millisecond, 300), false, 0.05},
 		"a cost for each batch":       {4, 4, 60, batches(2 * time.Second), false, 0.25},
-		"a small cost for each batch": {1, 1, 200, batches(time.Second / 2), false, 0.25},
+		"a small cost for each batch": {1, 1, 80, batches(time.Second / 2), false, 0.25},
 		"fewer than the consumers":    {3, 12, 2, Java(30 * time.Millisecond), false, 0.1},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -41,7 +41,7 @@ type sharesRequest struct {
 }
 
 type sharesResponse struct {
-	Shares map[string]float64 `json:"shares,omitempty"` // by group; a missing one is not renewed
+	Shares map[string]rate.Grant `json:"shares,omitempty"` // by group; a missing one is not renewed
 }
 
 type limitsRequest struct {
@@ -208,7 +208,7 @@ func (svc *Service) serveShares(_ context.Context, req sharesRequest) (sharesRes
 		return sharesResponse{}, raftstore.ErrNotLeader
 	}
 	_, members := svc.node.Membership()
-	rates, r := svc.node.Loop().MaxRates(), sharesResponse{make(map[string]float64)}
+	rates, r := svc.node.Loop().MaxRates(), sharesResponse{make(map[string]rate.Grant)}
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
 	now := time.Now()

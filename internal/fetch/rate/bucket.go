@@ -47,7 +47,6 @@ type Reader struct {
 	servedAt time.Time
 	worked   time.Duration // the longest recent time from a response with records to the next fetch
 	working  bool          // that fetch has yet to come
-	waited   time.Duration // since then, for the bucket
 }
 
 // Arrived takes the time of a fetch.
@@ -59,12 +58,13 @@ func (r *Reader) Arrived(now time.Time) {
 	}
 }
 
-// served resizes the reader's responses after one. full says that it could have had more records.
-func (r *Reader) served(full bool, now time.Time) {
+// served resizes the reader's responses after one. full says that it could have had more records, and unusedAt when a part of the share
+// was last lost. Responses are thus as small as they can be while the whole share is used.
+func (r *Reader) served(full bool, unusedAt, now time.Time) {
 	span := max(r.span, minSpan)
 	switch {
-	case r.waited > minSpan:
-		span = max(span/2, span-r.waited/2)
+	case !unusedAt.After(r.servedAt):
+		span -= span / 16
 	case full:
 		span += span / 2
 	}
@@ -73,16 +73,19 @@ func (r *Reader) served(full bool, now time.Time) {
 
 // Bucket is one daemon's share of a group's rate. The zero value has none. It is safe for concurrent use.
 type Bucket struct {
-	mu      sync.Mutex
-	share   float64
-	until   time.Time // the end of its lease
-	records float64   // that may be served at once; negative: a debt
-	at      time.Time // of that figure
-	waiters []*waiter // the one that was served least recently first
+	mu       sync.Mutex
+	share    float64
+	until    time.Time // the end of its lease
+	records  float64   // that may be served at once; negative: a debt
+	at       time.Time // of that figure
+	unusedAt time.Time // when it last could not keep its gain
+	waiters  []*waiter // the one that was served least recently first
 
 	// Since the last demand:
 	since           time.Time
 	accrued, unused float64
+	waited          bool    // a fetch has had to wait
+	spare           float64 // see [Grant.Spare]; it is kept for one round
 
 	step    float64 // by which part of the rate the last demand has exceeded the share
 	readers map[*Reader]time.Time
@@ -110,18 +113,23 @@ func (b *Bucket) advance(now time.Time) {
 	if !now.Before(b.until) {
 		b.share = 0
 	}
-	kept := min(b.records+gain, b.share*saved.Seconds())
+	kept := min(b.records+gain, b.share*saved.Seconds()+b.spare)
 	b.accrued += gain
-	b.unused += min(b.records+gain-kept, gain)
+	if lost := min(b.records+gain-kept, gain); lost > 0 {
+		b.unused += lost
+		b.unusedAt = now
+	}
 	b.records, b.at = kept, now
 }
 
 // Grant sets the share, for a [Lease] from the time at which it was asked for.
-func (b *Bucket) Grant(share float64, asked time.Time) {
+func (b *Bucket) Grant(g Grant, asked time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.advance(time.Now())
-	b.share, b.until = share, asked.Add(Lease)
+	b.share, b.until = g.Share, asked.Add(Lease)
+	b.spare = g.Spare
+	b.records += g.Spare
 	b.wakeFirst()
 }
 
@@ -144,7 +152,7 @@ func (b *Bucket) Most(r *Reader) int {
 // Take waits until a response with so many records may be sent, and reports false if ctx ends first. The reader keeps its place for its
 // next fetch then. full says that [Bucket.Most] has kept further records out.
 func (b *Bucket) Take(ctx context.Context, r *Reader, records int, full bool) bool {
-	w, began := &waiter{r.servedAt, make(chan struct{}, 1)}, time.Now()
+	w := &waiter{r.servedAt, make(chan struct{}, 1)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at := slices.IndexFunc(b.waiters, func(o *waiter) bool { return o.servedAt.After(w.servedAt) })
@@ -159,10 +167,9 @@ func (b *Bucket) Take(ctx context.Context, r *Reader, records int, full bool) bo
 		b.readers = make(map[*Reader]time.Time)
 	}
 	b.readers[r] = b.at
-	r.waited += b.at.Sub(began)
 	if taken {
 		b.records -= float64(records)
-		r.served(full, b.at)
+		r.served(full, b.unusedAt, b.at)
 	}
 	return taken
 }
@@ -180,6 +187,7 @@ func (b *Bucket) await(ctx context.Context, w *waiter) bool {
 		case mayGo:
 			paid = time.After(time.Duration(min(-b.records/b.share, Lease.Seconds())*float64(time.Second)) + time.Microsecond)
 		}
+		b.waited = true
 		b.mu.Unlock()
 		select {
 		case <-paid:
@@ -222,7 +230,10 @@ func (b *Bucket) Demand(rate float64) Demand {
 	case b.share == 0 || b.unused > 0:
 		b.step = 0
 		d.Wants = (b.share + d.Used) / 2
+	case !b.waited:
+		d.Wants = b.share
 	default:
+		d.Waits = true
 		b.step = min(max(firstStep, stepGrowth*b.step), 1)
 		d.Wants = b.share + b.step*rate
 	}
@@ -232,5 +243,6 @@ func (b *Bucket) Demand(rate float64) Demand {
 		}
 	}
 	b.since, b.accrued, b.unused = now, 0, 0
+	b.spare, b.waited = 0, len(b.waiters) > 0
 	return d
 }

@@ -6,7 +6,8 @@
 //     the next response waits until that is paid. Among the waiting [Reader]s, the one that was served least recently goes first.
 //  2. In each [Round], each daemon tells the leader how much of its share it has used, in a [Demand]. The members of one daemon catch up, so
 //     it asks for less.
-//  3. The leader's [Ledger] lowers that share. Once the daemon has confirmed that, the two others get 300 each.
+//  3. The leader's [Ledger] lowers that share. Once the daemon has confirmed that, the two others get 300 each. Meanwhile they get
+//     the records that it leaves unused, so the group loses little although the shares lag behind the demand.
 //
 // The invariants are:
 //
@@ -28,12 +29,21 @@ const (
 	Lease = 5 * time.Second
 )
 
+// Grant is the leader's response to a [Demand]. Daemons exchange it as JSON.
+type Grant struct {
+	Share float64 `json:"share,omitempty"`
+	// Spare is the number of records that other daemons have just left unused, and that this one may serve in their place.
+	Spare float64 `json:"spare,omitempty"`
+}
+
 // Demand is a daemon's account of one group in the last round, in records a second. Daemons exchange it as JSON.
 type Demand struct {
 	Group string  `json:"group"`
 	Holds float64 `json:"holds,omitempty"` // its present share
 	Used  float64 `json:"used,omitempty"`
 	Wants float64 `json:"wants,omitempty"`
+	// Waits says that it has used all of its share, and that a fetch has had to wait.
+	Waits bool `json:"waits,omitempty"`
 	// Readers counts the connections with records to fetch. Daemons that want more than there is get their shares by it.
 	Readers int `json:"readers,omitempty"`
 	// Shared is a client id of which two connections keep fetching the same partition or lane.

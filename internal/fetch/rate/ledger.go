@@ -26,6 +26,7 @@ type Ledger struct {
 	since    time.Time
 	complete bool // no share is out that shares lacks
 	shares   map[uint64]share
+	spare    float64 // see [Grant.Spare]
 
 	used      float64
 	usedAt    time.Time
@@ -40,15 +41,17 @@ type share struct {
 	at     time.Time
 }
 
-// Grant returns the share of a daemon, which is one of so many. Its demands have ascending numbers. ok is false for one that was overtaken.
-func (l *Ledger) Grant(daemon uint64, daemons int, number int64, d Demand, rate float64, now time.Time) (_ float64, ok bool) {
+// Grant returns the share of a daemon, which is one of so many. Its demands have ascending numbers. ok is false for one that is no news.
+func (l *Ledger) Grant(daemon uint64, daemons int, number int64, d Demand, rate float64, now time.Time) (_ Grant, ok bool) {
 	if l.shares == nil {
 		*l = Ledger{since: now, usedAt: now, shares: make(map[uint64]share)}
 	}
 	maps.DeleteFunc(l.shares, func(_ uint64, s share) bool { return now.Sub(s.at) > Lease })
-	if last, known := l.shares[daemon]; known && number < last.number {
-		return 0, false
+	last, known := l.shares[daemon]
+	if known && number <= last.number {
+		return Grant{}, false
 	}
+	l.gatherSpare(last, d, rate, now)
 	l.measure(rate, now)
 	l.shares[daemon] = share{Demand: d, number: number, at: now}
 	// A deposed leader may have renewed a share shortly after this one began.
@@ -62,7 +65,30 @@ func (l *Ledger) Grant(daemon uint64, daemons int, number int64, d Demand, rate 
 		granted = max(min(l.fairShare(daemon, rate), free), 0)
 	}
 	l.shares[daemon] = share{d, max(granted, d.Holds), number, now}
-	return granted, true
+	g := Grant{Share: granted}
+	if d.Waits {
+		g.Spare, l.spare = l.spare, 0
+		l.used += g.Spare / smoothing.Seconds()
+	}
+	return g, true
+}
+
+// gatherSpare adds the records that nobody was granted since the last demand, and those that a daemon has left of its share since its own
+// last one. None are kept unless a daemon waits for them.
+func (l *Ledger) gatherSpare(last share, d Demand, rate float64, now time.Time) {
+	free, awaited := rate, false
+	for _, s := range l.shares {
+		free -= s.out
+		awaited = awaited || s.Waits
+	}
+	l.spare += free * now.Sub(l.usedAt).Seconds()
+	if since := now.Sub(last.at); since < Round*3/2 { // else a demand may have been lost, and d does not cover that time
+		l.spare += (last.out - d.Used) * since.Seconds()
+	}
+	l.spare = min(max(l.spare, 0), rate*Round.Seconds())
+	if !l.complete || !awaited {
+		l.spare = 0
+	}
 }
 
 // fairShare gives each daemon what it wants, up to the same amount for each reader. What is left goes to all by their readers.

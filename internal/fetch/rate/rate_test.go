@@ -119,8 +119,10 @@ func TestBusyDaemonsGetTheSharesOfOthers(t *testing.T) {
 		c.consume(0, 4, time.Millisecond, time.Hour)
 		c.consume(1, 4, time.Millisecond, 20*time.Second)
 		c.consume(2, 4, 40*time.Millisecond, 40*time.Second) // these can take only a sixth of the rate
-		c.requireFullRate(6)
-		c.change(func() { require.True(t, c.ledger.Use(time.Now()).Reached) })
+		for range 6 {
+			c.requireFullRate(1)
+			c.change(func() { require.True(t, c.ledger.Use(time.Now()).Reached) })
+		}
 	})
 }
 
@@ -177,11 +179,11 @@ func TestAnOvertakenDemandFreesNoShare(t *testing.T) {
 	now, hungry := time.Now(), Demand{Wants: groupRate, Readers: 1}
 	l.Grant(2, 2, 1, Demand{}, groupRate, now)
 	share, _ := l.Grant(1, 2, 7, hungry, groupRate, now)
-	require.InDelta(t, groupRate, share, 1e-6)
+	require.InDelta(t, groupRate, share.Share, 1e-6)
 	_, ok := l.Grant(1, 2, 6, Demand{}, groupRate, now)
 	require.False(t, ok)
 	share, _ = l.Grant(2, 2, 2, hungry, groupRate, now)
-	require.InDelta(t, 0, share, 1e-6)
+	require.InDelta(t, 0, share.Share, 1e-6)
 }
 
 func TestAQueueIsFullOnlyBeyondItsHabit(t *testing.T) {
