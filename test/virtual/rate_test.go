@@ -57,7 +57,8 @@ func TestALimitedGroupGetsItsRate(t *testing.T) {
 		partitions, members, rate int
 		app                       App
 		unpaced                   bool
-		tolerance                 float64
+		// tolerance is for single windows. One may have four or six polls of 2 s, or 20 records of all members.
+		tolerance float64
 	}{
 		"Java on lanes":               {3, 12, 60, Java(30 * time.Millisecond), false, 0.05},
 		"librdkafka on lanes":         {3, 12, 60, Librdkafka(30 * time.Millisecond), false, 0.05},
@@ -66,7 +67,7 @@ func TestALimitedGroupGetsItsRate(t *testing.T) {
 		"without pacing":              {6, 2, 60, Librdkafka(time.Millisecond), true, 0.05},
 		"nearly saturated":            {3, 3, 90, Java(30 * time.Millisecond), false, 0.05},
 		"a sink that counts":          {6, 2, 60, Sink(time.Millisecond, 300), false, 0.05},
-		"a cost for each batch":       {4, 4, 60, batches(2 * time.Second), false, 0.25},
+		"a cost for each batch":       {4, 4, 60, batches(2 * time.Second), false, 0.35},
 		"a small cost for each batch": {1, 1, 80, batches(time.Second / 2), false, 0.25},
 		"fewer than the consumers":    {3, 12, 2, Java(30 * time.Millisecond), false, 0.1},
 	} {
@@ -76,7 +77,7 @@ func TestALimitedGroupGetsItsRate(t *testing.T) {
 				began := b.Now()
 				members := tr.Add(c.members, c.app)
 				time.Sleep(50 * time.Second)
-				settled, before := b.Now(), assignments(members)
+				settled, before, handled := b.Now(), assignments(members), len(tr.Calls())
 				time.Sleep(100 * time.Second)
 
 				least, _ := handledRates(tr, settled, b.Now())
@@ -84,6 +85,7 @@ func TestALimitedGroupGetsItsRate(t *testing.T) {
 				t.Logf("%.1f to %.1f records a second of %d", least, most, c.rate)
 				require.InEpsilon(t, c.rate, least, c.tolerance)
 				require.InEpsilon(t, c.rate, most, c.tolerance)
+				require.InEpsilon(t, c.rate, float64(len(tr.Calls())-handled)/(b.Now()-settled).Seconds(), min(c.tolerance, 0.1), "on average")
 				require.Equal(t, before, assignments(members), "the limit is no reason to rebalance")
 				require.Zero(t, tr.Tally().Repeated)
 

@@ -46,7 +46,8 @@ type GroupLag struct {
 	WantedConsumers *int64    `json:"wanted_consumers,omitempty"`
 	MeasuredAt      time.Time `json:"measured_at"`
 
-	Parts *balance.Parts `json:"-"` // of the whole group's backlog; nil: not measured
+	Parts  *balance.Parts `json:"-"` // of the whole group's backlog; nil: not measured
+	AtRate bool           `json:"-"` // its rate limit holds it back, which is measured in a group of any size
 }
 
 // measuredConsumers is the least size of a group whose backlog is measured. Scaled below it, a group would forget its limit and grow again.
@@ -103,6 +104,9 @@ func (l *GroupLag) wanted(perConsumer int64) int64 {
 	wanted, limit := (*l.LagRecords+perConsumer-1)/perConsumer, l.UsefulConsumers
 	if limit == 0 {
 		return wanted
+	}
+	if l.AtRate {
+		return min(wanted, int64(limit))
 	}
 	if l.Parts != nil {
 		limit = max(limit, l.Parts.Limit(float64(*l.LagRecords)/float64(perConsumer)))

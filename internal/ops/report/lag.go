@@ -75,6 +75,7 @@ func (rep *Reporter) GroupLag(ctx context.Context, group, topic string) (httpapi
 	}
 	return httpapi.GroupLag{
 		Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, Parts: checked.Lanes.Parts, MeasuredAt: g.Time.UTC(),
+		AtRate: checked.Lanes.Rate != nil && checked.Lanes.Rate.Reached,
 	}, nil
 }
 
