@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // inspectLaneMode is the lane mode that is stored for a group, which need not exist.
@@ -29,7 +30,9 @@ type inspectLane struct {
 	Partition int32  `json:"partition"`
 	Lo        uint32 `json:"lo"`
 	Hi        uint32 `json:"hi"`
-	Fixed     bool   `json:"fixed"` // the number means the same in every data directory
+	Fixed     bool   `json:"fixed"` // the number has these slots in every data directory
+
+	Order order.Rule `json:"order,omitzero"`
 }
 
 type inspectScopedClient struct {
@@ -52,8 +55,11 @@ func (out *inspection) readLanes(st *image.State, group string) {
 		table := inspectLaneTable{
 			Topic: t.Topic, TopicID: fmt.Sprintf("%x", t.ID), Sequence: t.Sequence, First: t.First, Lanes: []inspectLane{}, Scope: []inspectScopedClient{},
 		}
-		for n, l := range t.All() {
-			table.Lanes = append(table.Lanes, inspectLane{n, l.Partition, l.Range.Lo, l.Range.Hi, n >= t.Next() && !lane.InPool(n)})
+		for i, l := range t.Lanes {
+			table.Lanes = append(table.Lanes, inspectLane{Number: t.First + int32(i), Partition: l.Partition, Lo: l.Range.Lo, Hi: l.Range.Hi})
+		}
+		for _, e := range t.Numbered {
+			table.Lanes = append(table.Lanes, inspectLane{e.Number, e.Partition, e.Range.Lo, e.Range.Hi, !lane.InPool(e.Number), e.Order})
 		}
 		for _, v := range t.Scope {
 			table.Scope = append(table.Scope, inspectScopedClient{v.ID, v.Host, v.Count})

@@ -54,6 +54,8 @@ func recordText(rec image.Record) string {
 			r.Group, r.Sequence, r.Epoch, r.TargetEpoch, r.Begin, r.Topology != nil, len(r.Members), len(r.Removed))
 	case *image.ParkUpdate:
 		return parkUpdateText(r)
+	case *image.LaneOrder:
+		return fmt.Sprintf("LaneOrder group=%q order=%q", r.Group, r.Rule)
 	case *image.LaneLevel:
 		return fmt.Sprintf("LaneLevel group=%q topic=%q partition=%d from=%v to=%d", r.Group, r.Topic, r.Partition, r.From, r.To)
 	case *image.ViewStarts:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 const keysPoll = 250 * time.Millisecond
@@ -97,6 +98,9 @@ func (c *keyClient) find(ctx context.Context, q laneconfig.KeyQuery) (laneconfig
 
 // change stores a change or, with validateOnly, checks the user's rights for it.
 func (c *keyClient) change(ctx context.Context, change laneconfig.KeyChange, validateOnly bool) error {
+	if rule := c.state.Order; rule.By != order.Key && change.Topic != "" {
+		change.OrderBy = rule.OrderBy()
+	}
 	text, _ := json.Marshal(change) // strings and numbers always encode
 	req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: c.asked.group,

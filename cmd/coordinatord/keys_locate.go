@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -46,6 +47,21 @@ func (t *namedKey) String() string {
 	return fmt.Sprintf("%s of %s/%d", name, t.topic, t.partition)
 }
 
+// orderedBy returns what the commands call a record's key: under a rule by a header, that header's value.
+func orderedBy(rule order.Rule, r *kgo.Record) []byte {
+	if rule.By != order.Header {
+		return r.Key
+	}
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key == rule.Header {
+			return h.Value
+		}
+	}
+	return nil
+}
+
+func slotOf(rule order.Rule, r *kgo.Record) uint32 { return rule.Slot(orderedBy(rule, r), r.Offset) }
+
 // topic returns --topic, or the only topic of the group.
 func (c *keyClient) topic() (string, error) {
 	topics := slices.Clone(c.state.Topics)
@@ -73,18 +89,21 @@ func (c *keyClient) locate(ctx context.Context) (*namedKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	f, rule := c.asked, c.state.Order
+	if f.key != nil && rule.By == order.None {
+		return nil, usagef("the group has --order-by none, so a key has no lane of its own; name one record, with --partition and --offset")
+	}
 	place, err := c.place(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	f := c.asked
 	t := &namedKey{topic: topic, partition: place.Partition, key: f.key}
 	listed := slices.IndexFunc(c.state.Keys, func(k laneconfig.ParkedKey) bool {
 		return k.Topic == topic && k.Partition == t.partition && (k.Offset == f.offset || k.BadOffset == f.offset)
 	})
 	switch {
 	case f.key != nil:
-		t.slot = keyrange.Slot(f.key, 0)
+		t.slot = rule.Slot(f.key, 0)
 	case f.offset < 0:
 		t.slot, t.slotOnly = f.slot, true
 	case listed >= 0 && f.op == laneconfig.Retry:
@@ -94,7 +113,8 @@ func (c *keyClient) locate(ctx context.Context) (*namedKey, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.slot, t.key = keyrange.Slot(r.Key, r.Offset), r.Key
+		t.slot, t.key = slotOf(rule, r), orderedBy(rule, r)
+		t.slotOnly = rule.By == order.None
 	}
 	if t.slot < place.Lo || t.slot > place.Hi {
 		return nil, fmt.Errorf("%s does not belong to lane %d, so its consumer got no such record", t, f.partition)
@@ -109,7 +129,11 @@ func (c *keyClient) place(ctx context.Context, topic string) (laneconfig.Partiti
 	case f.op != laneconfig.Park:
 		return laneconfig.PartitionSlots{Partition: -1, Hi: keyrange.Whole().Hi}, nil
 	}
-	place, err := c.find(ctx, laneconfig.KeyQuery{Topic: topic, Key: c.asked.key})
+	q := laneconfig.KeyQuery{Topic: topic, Key: c.asked.key}
+	if c.state.Order.By == order.Header {
+		q.Order = c.state.Order
+	}
+	place, err := c.find(ctx, q)
 	if err != nil {
 		return place, fmt.Errorf("%w; with --partition the key is parked without a search", err)
 	}
@@ -161,8 +185,8 @@ func (c *keyClient) readKey(ctx context.Context, k *laneconfig.ParkedKey) error 
 			if err != nil {
 				return err
 			}
-			if keyrange.Slot(r.Key, r.Offset) == k.Slot {
-				setKey(k, r.Key)
+			if slotOf(c.state.Order, r) == k.Slot {
+				setKey(k, orderedBy(c.state.Order, r))
 				return nil
 			}
 		}

@@ -30,7 +30,9 @@ func (a *app) whoisCommand() *cobra.Command {
 which it is processed, and the reason if it is waiting.
 
 Without --partition the daemon searches the topic's newest records for the key.
-If none has it, the partition is the one that the Java client would choose.`,
+If none has it, the partition is the one that the Java client would choose.
+
+In a group with --order-by header:NAME, --key is the value of that header.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			path, err := w.path(cmd.Flags().Changed("key"), cmd.Flags().Changed("key-hex"))
@@ -117,6 +119,9 @@ func (a *app) printKey(k *httpapi.Key) error {
 		frontier = strconv.FormatInt(k.Frontier, 10)
 	}
 	t := table{heading: []string{"slot", k.SlotHex}}
+	if k.Header != "" {
+		t.add("ordered by", "the header "+k.Header)
+	}
 	t.add("partition", fmt.Sprintf("%s/%d%s", k.Topic, k.Partition, by))
 	if k.FoundAt != nil {
 		t.add("found at", fmt.Sprintf("offset %d", *k.FoundAt))

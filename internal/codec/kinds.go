@@ -71,6 +71,10 @@ const (
 	KindViewStarts = 55 // where a group has begun in the real partitions of views
 
 	KindSwitchV2 = 56 // as KindParkOptions, with the options that v0.5.0 does not have
+
+	KindLaneOrder    = 57 // the rule by which the records of a group get their slots
+	KindOrderedDiff  = 58 // as KindLaneDiff, with the rule of each new number
+	KindOrderedTable = 59 // as KindLaneTableExtended, with the rule of each number
 )
 
 // ErrFormat means that a record was written by a newer release.

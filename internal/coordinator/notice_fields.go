@@ -54,6 +54,7 @@ var valueKeys = map[event.NoticeKind]string{
 	event.CommitStale:    "code",
 	event.WorkerFenced:   "worker",
 	event.StagedDropped:  "transactional_id",
+	event.LanesReordered: "order",
 	event.LanesSwitched:  "mode",
 	event.LanesWithheld:  "cause",
 	event.LanesFellBack:  "cause",

@@ -1,12 +1,22 @@
 package fetch
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"github.com/coordinatord/coordinatord/internal/lane/order"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // Selector selects records of a log by their keys. A partition, a virtual partition, a lane and a worker's range are all values of it.
 type Selector struct {
 	Rule   Rule           `json:"rule,omitzero"`    // zero: the log is not divided into buckets
 	Bucket int32          `json:"bucket,omitempty"` // from 0 up to Rule.Factor
 	Slots  keyrange.Range `json:"slots"`
+	Order  order.Rule     `json:"order,omitzero"` // gives the records their slots
+}
+
+// By returns the selector with a rule of order.
+func (s Selector) By(rule order.Rule) Selector {
+	s.Order = rule
+	return s
 }
 
 // Slots returns the selector of a key range in a real partition.

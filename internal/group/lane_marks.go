@@ -48,6 +48,7 @@ func (m *Machine) Unproven(c *event.Commit) (gaps []mark.Gap) {
 		for _, p := range t.Partitions {
 			if at < len(c.Ranges) && c.Ranges[at].Lane {
 				place := mark.Place{Topic: t.Name, ID: id, Lane: lane.Lane{Partition: p.Partition, Range: c.Ranges[at].Entries[0].Range}}
+				place.Order = m.image.LaneTable(t.Name).OrderOf(c.Ranges[at].Number)
 				if gap, found := m.lanes.Marks.Unproven(c.Group, place, c.MemberID, p.Offset); found {
 					gaps = append(gaps, gap)
 				}

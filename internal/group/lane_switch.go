@@ -82,6 +82,8 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = why
 	case next.MaxRate > 0 && m.lanesOnIn(name, next.Mode) && hasWorkers(group.Image):
 		refusal.Message = workersAndRate
+	case m.whyNotOrdered(name, current, next) != "":
+		refusal.Message = m.whyNotOrdered(name, current, next)
 	case m.endsParks(name, next.Mode) && !s.EndParks:
 		refusal.Message = parksText(group.Image.Parked())
 	default:

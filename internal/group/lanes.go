@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/observe"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -97,6 +98,7 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 	for i := range results.Inspections {
 		m.takeInspection(&results.Inspections[i])
 	}
+	results.Backlogs = slices.DeleteFunc(results.Backlogs, func(b event.Backlog) bool { return b.Order != m.orderOf(b.Group) })
 	slices.SortStableFunc(results.Backlogs, func(a, b event.Backlog) int { return strings.Compare(a.Group, b.Group) })
 	for rest := results.Backlogs; len(rest) > 0; {
 		n := 1
@@ -129,12 +131,25 @@ func (m *Machine) listBacklogs() {
 			r.ListBacklogs()
 			m.leveller.watch(g.Image)
 		} else {
+			m.lanes.AdoptOrder(g.Name)
 			g.listLogEnds()
 			g.showDeadLetters()
 		}
 		m.listInspection(g)
 	}
 	m.leveller.list()
+	for i := range m.leader.Effects.Lanes.Backlogs {
+		b := &m.leader.Effects.Lanes.Backlogs[i]
+		b.Order = m.orderOf(b.Group)
+	}
+}
+
+// orderOf returns the rule that is in force in a group, which need not exist.
+func (m *Machine) orderOf(name string) (rule order.Rule) {
+	if im := m.image.Group(name); im != nil {
+		rule = im.Order
+	}
+	return rule
 }
 
 func (m *Machine) laneKindOf(name string) laneKind {
@@ -163,7 +178,7 @@ func (m *Machine) listLanes(l event.ListLanes) {
 // describeLanes returns nil for a group that has neither a mode, nor lanes by the setting, nor a split partition.
 func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	d := event.LaneDescription{Group: name, Mode: m.lanes.Mode(name), BySetting: m.image.LaneMode(name) == lane.Default, Repeated: m.lanes.Repeated[name]}
-	d.Options = m.lanes.Options(name)
+	d.Options, d.Order = m.lanes.Options(name), m.lanes.Order(name)
 	d.NoMergeByDefault = m.lanes.NoMergeByDefault(name)
 	if im := m.image.Group(name); im != nil {
 		d.Members = len(im.Members)
@@ -191,8 +206,11 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 	m.describeUse(&d)
 	m.describeRate(&d)
 	m.describeProbe(&d)
-	if d.Mode != configured {
-		d.Mode = configured
+	if note := m.orderNote(name); note != "" {
+		d.Notes = append(d.Notes, note)
+	}
+	d.Mode = configured
+	if configured.Enabled() && m.lanes.Releases[name] != nil {
 		d.Notes = append(d.Notes, "no partition is split further during the group's hand-over between the daemon and Kafka; on Kafka it has no lanes")
 		if m.MaxRate(name) > 0 {
 			d.Notes = append(d.Notes, rateEndsOnKafka)
@@ -232,7 +250,9 @@ func (m *Machine) fetchLanes(im *image.Group, topics []event.FetchedTopic, requi
 			if !ok {
 				continue
 			}
-			if r := m.laneKindOf(im.Name); r != nil {
+			if table.OrderOf(p.Partition) != im.Order { // its slots are not those of the group's progress
+				l.Range = keyrange.Whole()
+			} else if r := m.laneKindOf(im.Name); r != nil {
 				r.LaneResumed(table.Topic, table.ID, l)
 			}
 			c := laneCommit(im, table, l)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/bits"
 
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -13,6 +14,8 @@ import (
 // All ordinary halves stand in one order, those that small groups need first. That order is laid out from each of a few bases up to the
 // next. A half thus has several fixed numbers, of which a table takes the lowest that is clear of the real partitions, but no number
 // ever stands for two lanes. The last quarter of each hundred is the pool, from which other lanes are numbered on demand.
+//
+// A fixed number goes to the first rule of order that needs its half in a table. Other rules get that half's number from the pool.
 
 const (
 	// MaxNumbers bounds the partition numbers of a topic with lanes, real partitions included. librdkafka accepts 100,000.
@@ -95,20 +98,24 @@ func Fixed(l Lane, floor int32) (number int32, ok bool) {
 
 // Numbering finds the numbers of one group's lanes, and foretells those of new ones. A copy counts on by itself.
 type Numbering struct {
+	rule      order.Rule
 	known     map[Lane]int32 // never changed
+	foreign   map[int32]bool // the fixed numbers of other rules; never changed
 	floor     int32          // no new number is lower
 	next, end int32          // the unused part of the pool
 	odd       int            // the lanes of the table that are no halves
 }
 
-// Numbering returns the numbering of a group in a table that is not nil. Its cost grows with the table.
-func (t *Table) Numbering(group string) Numbering {
-	n := Numbering{known: t.Numbers(group), floor: max(t.FirstOf(group), t.Next())}
+// Numbering returns the numbering of a group with a rule, in a table that is not nil. Its cost grows with the table.
+func (t *Table) Numbering(group string, rule order.Rule) Numbering {
+	n := Numbering{rule: rule, known: t.Numbers(group, rule), foreign: make(map[int32]bool), floor: max(t.FirstOf(group), t.Next())}
 	n.next = n.floor
 	n.end = roundUp(min(n.floor, MaxNumbers-poolSpan), 100) + poolSpan
 	for _, e := range t.Numbered {
 		if InPool(e.Number) {
 			n.next = max(n.next, e.Number+1)
+		} else if e.Order != rule {
+			n.foreign[e.Number] = true
 		}
 		if _, isHalf := Depth(e.Range); !isHalf {
 			n.odd++
@@ -137,7 +144,7 @@ func (n *Numbering) Take(l Lane) int32 {
 	if number, ok := n.known[l]; ok {
 		return number
 	}
-	if number, ok := Fixed(l, n.floor); ok {
+	if number, ok := Fixed(l, n.floor); ok && !n.foreign[number] {
 		return number
 	}
 	for n.next < n.end && !InPool(n.next) {
@@ -165,7 +172,7 @@ func (n Numbering) FitsPark(partition int32, ranges []keyrange.Range, limit int3
 // another lane, since applications store it; only a key that is parked in the same lane again takes none.
 func (t *Table) ParksLeft() int {
 	const numbersPerPark = 3
-	n := t.Numbering("")
+	n := t.Numbering("", order.Rule{})
 	pool := int(n.end-n.next) * (100 - fixedPerHundred) / 100
 	return max(0, min(maxOdd-n.odd, pool)) / numbersPerPark
 }
@@ -197,7 +204,7 @@ func (n *Numbering) Enter(next *Table, lanes []Lane) (highest int32, added bool)
 		}
 		highest = max(highest, number)
 		if !known {
-			numbered = append(numbered, Numbered{number, l})
+			numbered = append(numbered, Numbered{number, l, n.rule})
 		}
 	}
 	next.Add(numbered)

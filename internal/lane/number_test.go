@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -52,7 +53,7 @@ func TestTheFirstCountShowsAllQuarters(t *testing.T) {
 		1: {100, 128}, 3: {100, 192}, 6: {100, 320}, 12: {100, 896}, 25: {100, 1472}, 26: {400, 1472}, 100: {400, 6272}, 500: {2000, 9472}, 2500: {10_000, 37_696},
 	} {
 		table := &Table{Partitions: partitions, First: FirstFor(partitions)}
-		n := table.Numbering("g")
+		n := table.Numbering("g", order.Rule{})
 		count := n.Count(0, partitions)
 		require.Equal(t, want, [2]int32{table.First, count}, partitions)
 		for p := range partitions {
@@ -60,7 +61,7 @@ func TestTheFirstCountShowsAllQuarters(t *testing.T) {
 		}
 	}
 	for partitions, fixed := range map[int32]bool{4096: true, 4097: false, 1<<31 - 1: false} {
-		n := (&Table{First: FirstFor(partitions)}).Numbering("g")
+		n := (&Table{First: FirstFor(partitions)}).Numbering("g", order.Rule{})
 		require.Equal(t, fixed, !n.Pooled(half(partitions-1, 2, 3)), partitions)
 		require.Equal(t, fixed, n.Count(0, partitions) > 0, partitions)
 	}
@@ -73,12 +74,12 @@ func TestAnEmptyPoolLeavesTheFixedNumbers(t *testing.T) {
 		slots = append(slots, Lane{0, keyrange.Range{Lo: slot, Hi: slot}})
 	}
 	for _, some := range [][]Lane{slots[:10], slots} {
-		n := table.Numbering("g")
+		n := table.Numbering("g", order.Rule{})
 		n.Enter(table, some)
 	}
 	require.True(t, table.Valid())
 	require.Len(t, table.Numbered, 5025)
-	n := table.Numbering("g")
+	n := table.Numbering("g", order.Rule{})
 	require.True(t, n.Exhausted())
 	for l, want := range map[Lane]int32{
 		slots[0]: 175, slots[5099]: MaxNumbers,
@@ -97,10 +98,10 @@ func TestParkedKeysLeaveHalfOfThePool(t *testing.T) {
 		lanes = append(lanes, Lane{Range: keyrange.Range{Lo: slot, Hi: slot}})
 	}
 	another := []keyrange.Range{{Lo: 5, Hi: 9}}
-	n := table.Numbering("g")
+	n := table.Numbering("g", order.Rule{})
 	require.True(t, n.FitsPark(0, another, MaxNumbers))
 	n.Enter(table, lanes)
-	n = table.Numbering("g")
+	n = table.Numbering("g", order.Rule{})
 	require.False(t, n.FitsPark(0, another, MaxNumbers))
 	require.True(t, n.FitsPark(0, []keyrange.Range{lanes[7].Range}, MaxNumbers))
 	for i := range uint32(maxOdd) {

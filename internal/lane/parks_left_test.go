@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -14,7 +15,7 @@ func TestParksLeftForetellsTheEndOfNumbers(t *testing.T) {
 	foretold, parks := NewTables(nil).ParksLeft(), 0
 	for slot := uint32(1001); ; slot += 1000 {
 		ranges := []keyrange.Range{{Hi: slot - 1}, {Lo: slot, Hi: slot}, {Lo: slot + 1, Hi: math.MaxUint32}}
-		n := table.Numbering("g")
+		n := table.Numbering("g", order.Rule{})
 		if !n.FitsPark(0, ranges, MaxNumbers) {
 			break
 		}

@@ -54,6 +54,7 @@ var pureImportsOf = map[string][]string{
 	"internal/codec/streamsproto":  {"github.com/twmb/franz-go/pkg/kmsg"},
 	"internal/streams/scale":       {"regexp"},
 	"internal/auth/acl":            {"github.com/twmb/franz-go/pkg/kmsg"},
+	"internal/lane/order":          {"unicode/utf8"},
 	"internal/view":                {"encoding/base64", "sort"},
 	"keyrange":                     {"github.com/cespare/xxhash/v2"},
 }

@@ -117,7 +117,7 @@ func (c *cursorLoop) fill(b *event.Backlog) image.Code {
 			b.Records = append(b.Records, p.list(&b.Ranges[i], b.List))
 		}
 		if w.lanes != nil {
-			r, now := &b.Ranges[i].Reading, w.lanes.reading(b.Group, meaning{p, b.Ranges[i].Range})
+			r, now := &b.Ranges[i].Reading, w.lanes.reading(b.Group, meaning{part: p, slots: b.Ranges[i].Range})
 			now.First, now.FirstKnown = r.First, r.FirstKnown // known from inspections
 			*r = now
 		}

@@ -123,6 +123,7 @@ const (
 	// The operations of episodes of lanes.
 	OpStartConsumer // seat Who starts a consumer that may get lanes; Arg: the seed of its kind
 	OpSwitch        // the operator sets a group's lane mode to Arg
+	OpOrder         // the operator chooses rule Arg of order
 	OpProduce       // client id Arg begins to produce
 	OpCutDaemon     // daemon Who applies no record for Arg milliseconds, and goes on serving fetches
 	OpSlowKey       // the records of one key take long from now on
@@ -157,7 +158,7 @@ const (
 var opNames = [opKinds]string{
 	"start range", "start eager", "start coop", "leave", "crash", "pause", "reset", "isolate", "hang", "rewind", "twin", "claim", "mischief",
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
-	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip", "poison", "outage",
+	"clock", "consumer", "switch", "order", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip", "poison", "outage",
 	"stop", "set offset", "delete", "export", "import", "seek", "bad record", "renew", "kill daemon", "stop daemon",
 }
 

@@ -206,7 +206,7 @@ func (m *consumer) coPartitioned() bool {
 	for _, h := range m.held {
 		for _, t := range m.w.kafka.topics {
 			if len(t.parts) == len(h.topic.parts) && h.means.part != nil && !slices.ContainsFunc(m.held, func(o *numbered) bool {
-				return o.means.overlaps(meaning{t.parts[h.means.part.number], h.means.slots})
+				return o.means.overlaps(meaning{part: t.parts[h.means.part.number], slots: h.means.slots})
 			}) {
 				return false
 			}

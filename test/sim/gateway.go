@@ -144,7 +144,7 @@ func (h *numbered) admit() *mark.Fetch {
 	if h.claiming {
 		return nil
 	}
-	place := mark.Place{Topic: h.topic.name, ID: h.topic.id, Lane: lane.Lane{Partition: h.means.part.number, Range: h.means.slots}}
+	place := mark.Place{Topic: h.topic.name, ID: h.topic.id, Lane: lane.Lane{Partition: h.means.part.number, Range: h.means.slots}, Order: h.means.order}
 	f := &mark.Fetch{Reader: mark.Reader{Client: m.client, Place: place}, Offset: h.next, Admission: mark.Admitted}
 	f.Track = m.tracks.Of(d.ledger, &f.Reader)
 	if f.Track.Admits(f.Offset, d.isCut(), l.now()) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -16,7 +17,8 @@ type kafka struct {
 	topics  []*topic // by place; a deleted one is nil until it is created again
 	retired []*topic // incarnations that were deleted
 	nextID  uint64
-	shape   int // changes with each topic and partition that comes or goes
+	order   order.Rule // of the judged group, by which the keys have their slots
+	shape   int        // changes with each topic and partition that comes or goes
 }
 
 // topic is one incarnation of a topic.
@@ -179,7 +181,7 @@ func (k *kafka) grow(t *topic) *partition {
 	t.parts = append(t.parts, p)
 	for i := range k.w.ep.Setting.Keys {
 		name := fmt.Sprintf("%s%d-%d", t.name, p.number, i)
-		p.keys = append(p.keys, &key{part: p, name: name, slot: keyrange.Slot([]byte(name), 0)})
+		p.keys = append(p.keys, &key{part: p, name: name, slot: k.slotOf(name, 0)})
 	}
 	slices.SortFunc(p.keys, func(a, b *key) int { return int(int64(a.slot) - int64(b.slot)) })
 	return p
@@ -248,7 +250,7 @@ func (p *partition) append(d dice, n, nullPerMille int) {
 	for range n {
 		offset := p.end()
 		if d.chance(nullPerMille) {
-			k := &key{part: p, slot: keyrange.Slot(nil, offset), offsets: []int64{offset}}
+			k := &key{part: p, slot: p.view.w.kafka.slotOf("", offset), offsets: []int64{offset}}
 			if k.view = p.view.at(k.slot); k.view.since > 0 {
 				k.view.since = 1 // whoever holds it may have held it for long
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/mark"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -117,6 +118,8 @@ func (l *laneWorld) do(op Op) {
 		}
 		l.modes[name] = lane.Mode(op.Arg)
 		l.switchGroup(name)
+	case OpOrder:
+		l.changeOrder(op)
 	case OpProduce:
 		client := l.client(int(op.Arg))
 		if _, produces := l.producers[client]; !produces {
@@ -187,7 +190,7 @@ func (l *laneWorld) switchGroup(name string) {
 	options.MaxRate = l.drawRate()
 	force := l.w.ep.Setting.Retention == 0 || l.dice.chance(500) // in the world of operators, half of the switches wait for the slowest lane
 	request := func(id event.ReqID) event.Event {
-		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: force}
+		return event.SetLanes{Req: id, Group: name, Mode: mode, Options: options, EndParks: force, Keep: orderFields}
 	}
 	admin.conn.send("switch", request, time.Second, func(res event.Result) {
 		r, ok := res.(event.SetLanesResult)
@@ -241,6 +244,7 @@ func (l *laneWorld) publish() {
 type meaning struct {
 	part  *partition
 	slots keyrange.Range
+	order order.Rule // of a lane
 }
 
 func (m meaning) isLane() bool { return m.part != nil && m.slots != keyrange.Whole() }
@@ -260,10 +264,10 @@ func (m meaning) String() string {
 func resolve(tables *lane.Tables, t *topic, number int32) meaning {
 	table := tables.ByID(t.id)
 	if number < table.Real(int32(len(t.parts))) {
-		return meaning{t.parts[number], keyrange.Whole()}
+		return meaning{part: t.parts[number], slots: keyrange.Whole()}
 	}
 	if l, ok := table.Lane(number); ok {
-		return meaning{t.parts[l.Partition], l.Range}
+		return meaning{part: t.parts[l.Partition], slots: l.Range, order: table.OrderOf(number)}
 	}
 	return meaning{}
 }

@@ -43,7 +43,7 @@ func (l *laneWorld) reading(group string, of meaning) event.Reading {
 	for _, m := range l.w.consumers() {
 		for _, h := range m.held {
 			switch {
-			case m.group != group || h.means != of || h.revoked || l.w.now < l.cutEnd || l.someDaemonIsGone():
+			case m.group != group || h.means.part != of.part || h.means.slots != of.slots || h.revoked || l.w.now < l.cutEnd || l.someDaemonIsGone():
 			case h.fetched:
 				return event.Reading{Fetched: true, Last: h.next}
 			default:

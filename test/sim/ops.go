@@ -57,7 +57,7 @@ func (w *world) do(op Op) {
 		w.heal()
 	case OpClock:
 		w.wallClockError = ms
-	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny, OpPoison, OpOutage,
+	case OpStartConsumer, OpSwitch, OpOrder, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny, OpPoison, OpOutage,
 		OpRenew, OpKillDaemon, OpStopDaemon:
 		w.lanes.do(op)
 	case OpPark:

@@ -34,6 +34,7 @@ func (o *oracle) applied(rec image.Record) {
 		}
 	}
 	o.present()
+	o.w.kafka.followOrder(o.image)
 	o.judgeParks(rec)
 	j := judgement{oracle: o, rec: rec, active: active}
 	j.now = o.holders
@@ -280,7 +281,7 @@ func (j *judgement) key(p *partition, k *key) bool {
 		j.moved(p, k, was)
 	}
 	if j.w.lanes != nil && now.known && now.frontier < was.frontier && j.byOwner(was) {
-		meaning{p, keyrange.Range{Lo: k.slot, Hi: k.slot}}.forget(now.frontier)
+		meaning{part: p, slots: keyrange.Range{Lo: k.slot, Hi: k.slot}}.forget(now.frontier)
 	}
 	return was.known && now.known && now.frontier < was.frontier
 }

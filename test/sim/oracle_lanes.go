@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -41,7 +40,7 @@ func (l *laneWorld) applied(rec image.Record, active bool) {
 		for _, t := range r.Topics {
 			for _, c := range t.Partitions {
 				if p := w.kafka.partition(t.Name, c.Partition); p != nil {
-					meaning{p, keyrange.Whole()}.forget(c.Offset)
+					meaning{part: p, slots: keyrange.Whole()}.forget(c.Offset)
 				}
 			}
 		}
@@ -58,6 +57,7 @@ func (l *laneWorld) followPartition(p *partition) {
 		lanes = len(v.image.Lanes.Starts)
 	}
 	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.hasSkipped() || l.onlyOutsiders(p.topic) || l.deniedTo > 0 && w.now < l.deniedTo+noticeChange)
+	mustMerge = mustMerge || v.lanes > 0 && l.reordersUnlevelled()
 	v.mustMerge, v.mayMerge = v.mustMerge || mustMerge, v.mayMerge || l.mode() != lane.NoMerge
 	switch {
 	case v.lanes == 0 && lanes > 0:
@@ -92,11 +92,17 @@ func (l *laneWorld) checkTable(was, now *lane.Table) {
 	if was == nil || was == now {
 		return
 	}
-	meanings := maps.Collect(now.All())
-	for n, meant := range was.All() {
-		if n >= now.First && meanings[n] != meant {
-			w.fail("meaning: table %d of %s changes number %d from %v to %v", now.Sequence, now.Topic, n, meant, meanings[n])
+	kept := make(map[lane.Numbered]bool, len(now.Numbered))
+	for _, e := range now.Numbered {
+		kept[e] = true
+	}
+	for _, e := range was.Numbered {
+		if e.Number >= now.First && !kept[e] {
+			w.fail("meaning: table %d of %s changes the number of %v", now.Sequence, now.Topic, e)
 		}
+	}
+	if was.First == now.First && !slices.Equal(was.Lanes, now.Lanes) {
+		w.fail("meaning: table %d of %s changes its serial numbers", now.Sequence, now.Topic)
 	}
 	for _, e := range now.Numbered {
 		if fixed, _ := lane.Fixed(e.Lane, e.Number); fixed != e.Number && !lane.InPool(e.Number) {

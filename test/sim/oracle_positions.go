@@ -155,7 +155,7 @@ func (o *oracle) judgeRemoval(p *partition, rec image.Record) {
 	}
 	v.committed, v.firstCommit = 0, 0
 	v.reached = 0
-	meaning{p, keyrange.Whole()}.forget(0)
+	meaning{part: p, slots: keyrange.Whole()}.forget(0)
 }
 
 // deletes tells whether the operator has just asked for the deletion of an offset that is now gone.

@@ -84,6 +84,7 @@ const (
 	LaneGranted
 	LaneAdvanced
 	LanesHeld
+	OrderChanged
 	LanesTruncated
 	Renumbering
 	FormerNumberCommitted
@@ -137,7 +138,7 @@ var eventNames = [events]string{
 	"broker deposed", "gateway died in EndTxn", "staged offset overtaken", "record published in a transaction",
 	"explained start", "record in a truncation's shadow", "offsets reset", "calm reached", "explained repeat",
 	"partition split", "partition merged", "lanes taken back", "lane halved", "lane granted", "quiet lane advanced", "lanes held for a merge",
-	"split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
+	"order changed", "split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
 	"slow record", "late member relieved", "group balanced and steady", "key parked", "key retried", "parked record skipped",
 	"parked key delivered in part", "record blamed", "offset deleted", "offset expired", "offset exported", "offset imported",

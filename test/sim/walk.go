@@ -272,7 +272,7 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(1 + d.below(8))
 	case OpRecreate:
 		op.Arg = ms(0, 2*time.Second)
-	case OpStartConsumer:
+	case OpStartConsumer, OpOrder:
 		op.Arg = int64(d.below(1 << 30))
 	case OpSwitch:
 		op.Arg = int64([]lane.Mode{lane.On, lane.On, lane.On, lane.NoMerge, lane.Off, lane.Off, lane.Default}[d.below(7)])

@@ -39,12 +39,13 @@ var laneProfiles = []profile{
 	{name: "merges", pace: 2 * time.Second, weights: sum(comeAndGo, leaderFaults, weights{OpLeave: 45, OpCrash: 20, OpBurst: 30}), shape: func(d dice, s *Setting) {
 		s.Seats, s.Busy = s.Partitions+1+d.below(2), true
 	}},
-	{name: "switch", pace: 700 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpSwitch: 40, OpDeny: 5})},
+	{name: "switch", pace: 700 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpSwitch: 40, OpOrder: 8, OpDeny: 5})},
+	{name: "orders", pace: 1200 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpOrder: 25, OpBurst: 10, OpCrash: 5})},
 	{name: "scope", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpProduce: 10, OpCrash: 10}), shape: func(d dice, s *Setting) {
 		s.Lanes.Clients = 3 + d.below(10)
 	}},
-	{name: "workers", pace: 900 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpStartRange: 30, OpLeave: 20, OpSwitch: 5, OpHot: 5})},
-	{name: "two groups", pace: 600 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpSwitch: 15, OpCrash: 10, OpGrow: 3}), shape: twoGroups},
+	{name: "workers", pace: 900 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpStartRange: 30, OpLeave: 20, OpSwitch: 5, OpOrder: 4, OpHot: 5})},
+	{name: "two groups", pace: 600 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpSwitch: 15, OpOrder: 6, OpCrash: 10, OpGrow: 3}), shape: twoGroups},
 	{name: "topics", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpGrow: 6, OpRecreate: 8, OpRetain: 30, OpCrash: 10})},
 	{name: "growth", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpGrowFar: 8, OpCutDaemon: 5, OpCrash: 10, OpSwitch: 5}), shape: func(d dice, s *Setting) {
 		if s.Topics, s.Keys = 1, 6; d.chance(400) {
@@ -55,7 +56,7 @@ var laneProfiles = []profile{
 		s.Lanes.Traits &^= TraitMap | TraitLate // their offsets from before a truncation would skip records in Kafka, too
 	}},
 	{name: "upheaval", pace: 500 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{
-		OpLeave: 30, OpDiverge: 20, OpSwitch: 12, OpRetain: 10, OpGrow: 3, OpRecreate: 3, OpAdmin: 10, OpClock: 5, OpProduce: 2, OpCutDaemon: 5,
+		OpLeave: 30, OpDiverge: 20, OpSwitch: 12, OpOrder: 6, OpRetain: 10, OpGrow: 3, OpRecreate: 3, OpAdmin: 10, OpClock: 5, OpProduce: 2, OpCutDaemon: 5,
 	}), shape: func(d dice, s *Setting) {
 		s.Lanes.Traits &^= TraitMap | TraitLate
 		if d.chance(200) {
@@ -68,7 +69,7 @@ var laneProfiles = []profile{
 	{name: "slow key", pace: 1500 * time.Millisecond, weights: sum(comeAndGo, weights{OpSlowKey: 20, OpLead: 4}), shape: func(_ dice, s *Setting) {
 		s.Topics, s.Rate = 1, 400*time.Millisecond
 	}},
-	{name: "transactions", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpCrash: 8, OpPause: 8, OpReset: 8, OpSwitch: 4}), shape: func(d dice, s *Setting) {
+	{name: "transactions", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpCrash: 8, OpPause: 8, OpReset: 8, OpSwitch: 4, OpOrder: 4}), shape: func(d dice, s *Setting) {
 		s.Transactional, s.CrashesInTxn = 1000, 20*d.below(2)
 		s.Lanes.Traits &^= TraitAnonymous
 	}},

@@ -18,7 +18,7 @@ func hasOperator(seed uint64) bool { return newDice(seed, 81).chance(120) }
 
 var (
 	whileRunning = weights{
-		OpPark: 40, OpRetry: 6, OpSkip: 8, OpSwitch: 12, OpBurst: 25, OpRetain: 10, OpLeave: 6, OpCrash: 2, OpLead: 3, OpDoubt: 1, OpRestart: 4,
+		OpPark: 40, OpRetry: 6, OpSkip: 8, OpSwitch: 12, OpOrder: 6, OpBurst: 25, OpRetain: 10, OpLeave: 6, OpCrash: 2, OpLead: 3, OpDoubt: 1, OpRestart: 4,
 		OpSetOffset: 3, OpDelete: 3, OpImport: 2, OpExport: 15,
 	}
 	whileStopped = weights{

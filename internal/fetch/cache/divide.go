@@ -106,7 +106,7 @@ func (l *logCache) encode(s *split.Splitter, ch *chunk, r *read, plain int) (cac
 		ch.runs = []split.Run{{First: index.First(), Last: ch.next - 1}}
 		ch.segments = l.needed(ch, r)
 		for _, to := range ch.segments {
-			to.index = index
+			to.index, to.ordered = index, orderedIndexes(s, index, r.orders)
 			c.fill(to.segment, pieces)
 		}
 	}

@@ -38,7 +38,7 @@ func (f *Fetch) encodeSelections() (fit bool) {
 		e.Reset(c.encoding(f.Uncompressed))
 		plain := 0
 		for j, selection := range p.selected {
-			e.Add(p.pinned[j].index, selection, p.Ranges, p.pinned[j].memory.pieces)
+			e.Add(p.pinned[j].indexOf(p), selection, p.Ranges, p.pinned[j].memory.pieces)
 			plain += selection.Size
 		}
 		out := e.Finish()
@@ -68,5 +68,5 @@ func (l *logCache) noteShrinking(p *Part, factor float64) {
 	)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lane(p.Ranges[0]).shrinks = min(factor*margin, most)
+	l.lane(p.laneID()).shrinks = min(factor*margin, most)
 }

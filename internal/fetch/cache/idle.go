@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -15,17 +16,18 @@ type idlePart struct {
 	fetch  *Fetch
 	part   *Part // only compared
 	bucket int32
+	order  order.Rule
 	single bool
 	one    [1]keyrange.Range // if single; a lane needs no allocation
 	many   []keyrange.Range  // otherwise
 }
 
 // newIdlePart copies the ranges: a read may still look at them while the connection's next fetch reuses their memory.
-func newIdlePart(f *Fetch, bucket int32, ranges []keyrange.Range) idlePart {
-	if len(ranges) == 1 {
-		return idlePart{fetch: f, bucket: bucket, single: true, one: [1]keyrange.Range(ranges)}
+func newIdlePart(f *Fetch, p *Part) idlePart {
+	if len(p.Ranges) == 1 {
+		return idlePart{fetch: f, bucket: p.Bucket.Index, order: p.Order, single: true, one: [1]keyrange.Range(p.Ranges)}
 	}
-	return idlePart{fetch: f, bucket: bucket, many: slices.Clone(ranges)}
+	return idlePart{fetch: f, bucket: p.Bucket.Index, many: slices.Clone(p.Ranges)}
 }
 
 // ranges returns nil for a part that is not filtered.
@@ -40,7 +42,7 @@ func (w *idlePart) ranges() []keyrange.Range {
 func (w *idlePart) hasRecords(chunks []*chunk) bool {
 	return slices.ContainsFunc(chunks, func(c *chunk) bool {
 		if w.ranges() != nil && len(c.segments) > 0 {
-			return c.segments[0].index.Select(w.ranges(), 0, 0, true).Size > 0
+			return c.segments[0].indexFor(w.order).Select(w.ranges(), 0, 0, true).Size > 0
 		}
 		_, found := slices.BinarySearchFunc(c.runs, w.bucket, func(r split.Run, bucket int32) int { return cmp.Compare(r.Bucket, bucket) })
 		return found

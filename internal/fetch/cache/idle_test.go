@@ -12,7 +12,7 @@ import (
 func TestAnIdlePartKeepsItsRangesWhenTheirMemoryIsReused(t *testing.T) {
 	for _, want := range [][]keyrange.Range{nil, {}, {keyrange.Whole()}, {keyrange.Whole(), keyrange.Whole()}} {
 		reused := slices.Clone(want)
-		w := newIdlePart(nil, 0, reused)
+		w := newIdlePart(nil, &Part{Ranges: reused})
 		clear(reused)
 		require.Equal(t, want, w.ranges())
 	}

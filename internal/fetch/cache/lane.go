@@ -47,11 +47,11 @@ func (s *laneState) expectedShrinking(limit limits) float64 {
 const maxLaneStates = 4096
 
 // lane returns the state of a key range.
-func (l *logCache) lane(r keyrange.Range) *laneState {
+func (l *logCache) lane(r laneID) *laneState {
 	s := l.lanes[r]
 	if s == nil {
 		if l.lanes == nil || len(l.lanes) == maxLaneStates {
-			l.lanes = make(map[keyrange.Range]*laneState)
+			l.lanes = make(map[laneID]*laneState)
 		}
 		s = new(laneState)
 		l.lanes[r] = s
@@ -72,7 +72,7 @@ func (l *logCache) skipEmpty(s *laneState, at position) position {
 
 // collectLane is [logCache.collect] for a lane.
 func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
-	state, records := l.lane(p.Ranges[0]), min(p.maxRecords, limit.laneRecords)
+	state, records := l.lane(p.laneID()), min(p.maxRecords, limit.laneRecords)
 	from, shrinks := p.reached.offset, state.expectedShrinking(limit)
 	room := l.laneRoom(p, limit)
 	for p.reached.offset < p.Lane.End {
@@ -82,7 +82,7 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 		}
 		s.used = l.cache.clock.Add(1)
 		window := split.Window{From: p.reached.offset, Before: p.Lane.End, Records: records - p.LaneRecords, Merged: limit.merged}
-		selection := s.index.SelectWithin(p.Ranges, window, min(room, int(float64(limit.bytes-p.Size)*shrinks)), limit.first && p.Size == 0)
+		selection := s.indexOf(p).SelectWithin(p.Ranges, window, min(room, int(float64(limit.bytes-p.Size)*shrinks)), limit.first && p.Size == 0)
 		room -= selection.Size
 		p.addSelection(s, selection, int(math.Ceil(float64(selection.Size)/shrinks)))
 		p.LaneRecords += selection.Records

@@ -192,7 +192,8 @@ func (p *pooledLane) locate(total limits, now time.Time) {
 	if !l.removed {
 		l.followWatch()
 	}
-	b, state := l.bounds, l.lane(p.Ranges[0])
+	l.indexBy(p.Order)
+	b, state := l.bounds, l.lane(p.laneID())
 	p.next, p.index = l.skipEmpty(state, position{p.next, -1}).offset, nil
 	p.ended = b == nil || now.Sub(b.verified) >= l.patience(MaxStale) || b.refuses(p.Part) != 0 || p.next < b.logStart || p.next >= min(b.end, p.Lane.End)
 	if p.ended {
@@ -201,7 +202,7 @@ func (p *pooledLane) locate(total limits, now time.Time) {
 	p.logEnd, p.readSince = b.end, time.Time{}
 	p.shrinks, p.sharedRoom = state.expectedShrinking(total), p.limitsShared()*l.kafkaBytes(p.Part)
 	if s := l.buckets[0].find(p.next, l.readAfter(now)); s != nil && s.memory != nil {
-		p.index, p.indexEnd = s.index, s.next
+		p.index, p.indexEnd = s.indexOf(p.Part), s.next
 	} else if r := l.reads[p.next]; r != nil {
 		p.readSince, p.ended = r.sent, r.code != 0
 	}

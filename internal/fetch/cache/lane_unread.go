@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // unread is the first record that a reader of a lane has not been sent. It outlasts the segments, so that a reader which pauses beyond
@@ -18,12 +17,12 @@ type unread struct {
 
 // noteUnread notes where a result leaves its reader.
 func (l *logCache) noteUnread(reader uint64, p *Part, now time.Time) {
-	state, u := l.lane(p.Ranges[0]), unread{offset: p.reached.offset}
+	state, u := l.lane(p.laneID()), unread{offset: p.reached.offset}
 	if p.HasRecords() { // a client without markers stays after its last record
 		state.empty.add(emptyRange{p.after, p.reached})
 	}
 	if s := l.buckets[0].find(u.offset, l.readAfter(now)); s != nil {
-		u = l.seekUnread(u, s, p.Ranges[0])
+		u = l.seekUnread(u, s, p.laneID())
 	}
 	if state.unread == nil {
 		state.unread = make(map[uint64]unread)
@@ -36,21 +35,21 @@ func (l *logCache) noteUnread(reader uint64, p *Part, now time.Time) {
 
 // findUnread looks for the unread records of all lanes in a new segment.
 func (l *logCache) findUnread(s *segment) {
-	for slots, state := range l.lanes {
+	for lane, state := range l.lanes {
 		for reader, u := range state.unread {
-			state.unread[reader] = l.seekUnread(u, s, slots)
+			state.unread[reader] = l.seekUnread(u, s, lane)
 		}
 	}
 }
 
 // seekUnread goes on with the search for an unread record in a segment. It notes the offsets that it passes, whose deletion is no loss.
-func (l *logCache) seekUnread(u unread, s *segment, slots keyrange.Range) unread {
+func (l *logCache) seekUnread(u unread, s *segment, lane laneID) unread {
 	if u.found || u.offset >= s.next {
 		return u
 	}
 	from := max(u.offset, s.first)
-	at, found := s.nextRecord(slots, position{from, -1})
-	l.lane(slots).empty.add(emptyRange{from, at})
+	at, found := s.nextRecord(lane, position{from, -1})
+	l.lane(lane).empty.add(emptyRange{from, at})
 	if found {
 		return unread{at.offset, true}
 	}

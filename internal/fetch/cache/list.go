@@ -39,7 +39,7 @@ func (r *reading) listSegment(from fetch.Cursor, most int) (records []fetch.Reco
 	if s == nil || l.bounds != r.bounds {
 		return nil
 	}
-	for offset, slot := range s.index.Slots(from.Slots, from.From) {
+	for offset, slot := range s.indexFor(from.Order).Slots(from.Slots, from.From) {
 		if len(records) == most || offset >= r.Until {
 			break
 		}

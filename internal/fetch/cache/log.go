@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
-	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // Kafka's error codes.
@@ -57,6 +57,7 @@ type logCache struct {
 	mayCompact bool
 	removed    bool // from the Cache
 	sizes      sizes
+	orders     []order.Rule // for which a log of lanes is indexed, beside the zero rule; only replaced
 
 	content
 }
@@ -65,7 +66,7 @@ type logCache struct {
 type content struct {
 	bounds  *bounds // nil: the leader has not responded yet
 	buckets []bucket
-	lanes   map[keyrange.Range]*laneState
+	lanes   map[laneID]*laneState
 	aborted int64 // the highest offset that was left out of an aborted transaction; -1: none
 
 	unanswered map[readerAt]time.Time // see arrival
@@ -77,6 +78,9 @@ type content struct {
 
 func newLogCache(c *Cache, k key, now time.Time) *logCache {
 	l := &logCache{cache: c, key: k, readers: make([]readers, max(k.Rule.Factor, 1)), used: now, joined: now, mayCompact: true}
+	if k.lanes {
+		l.orders = []order.Rule{order.Default}
+	}
 	l.reset()
 	l.setLagging(true)
 	return l
@@ -84,14 +88,20 @@ func newLogCache(c *Cache, k key, now time.Time) *logCache {
 
 // reset forgets the log. Requests in flight are disowned, and their waiters begin anew.
 func (l *logCache) reset() {
+	l.forgetRecords()
+	l.probe.wake()
+	l.reconcile.wake()
+	l.content = content{buckets: make([]bucket, len(l.readers)), aborted: -1, reads: make(map[int64]*read)}
+}
+
+// forgetRecords drops all segments, and disowns the reads in flight.
+func (l *logCache) forgetRecords() {
 	l.events.Add(1)
 	l.drop(func(*segment) bool { return true })
 	for _, r := range l.reads {
 		r.wake()
 	}
-	l.probe.wake()
-	l.reconcile.wake()
-	l.content = content{buckets: make([]bucket, len(l.readers)), aborted: -1, reads: make(map[int64]*read)}
+	clear(l.reads)
 }
 
 // readAfter returns the time after which a segment must have been read to be served.

@@ -130,6 +130,9 @@ func (r *reading) step(signal chan struct{}) (waits bool, code int16) {
 		return false, codeNotLeader
 	}
 	if r.bounds == nil {
+		for _, c := range r.open {
+			l.indexBy(c.Order)
+		}
 		if !l.verified(now) || l.bounds.end < r.Until && l.bounds.requested.Before(r.began) {
 			code = l.requestBounds(now).await(signal)
 			return code == 0, code

@@ -5,7 +5,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // The keys of a range are sampled from so many of its next records, within so many offsets.
@@ -21,12 +20,12 @@ func (l *logCache) next(c fetch.Cursor, committed bool, now time.Time) (next fet
 	if c.Bucket < 0 || int(c.Bucket) >= len(l.buckets) || lacksAborted && c.From <= l.aborted {
 		return fetch.Unknown(c.From), nil
 	}
-	b, readAfter := &l.buckets[c.Bucket], l.readAfter(now)
+	b, readAfter, lane := &l.buckets[c.Bucket], l.readAfter(now), laneIDOfSelector(c.Selector)
 	at := position{c.From, -1}
 	var state *laneState
 	skip := b.empty.skip
 	if l.key.indexed() {
-		state = l.lane(c.Slots)
+		state = l.lane(lane)
 		skip = func(at position) position { return l.skipEmpty(state, at) }
 	}
 	if !lacksAborted { // empty ranges below the log start may come from summaries, which l.aborted does not cover
@@ -43,14 +42,14 @@ func (l *logCache) next(c fetch.Cursor, committed bool, now time.Time) (next fet
 	for at.offset >= l.bounds.logStart && !next.Found {
 		at = skip(at)
 		s := b.find(at.offset, readAfter)
-		if s == nil {
+		if s == nil || s.index != nil && s.indexFor(lane.order) == nil {
 			break
 		}
-		at, next.Found = s.nextRecord(c.Slots, at)
+		at, next.Found = s.nextRecord(lane, at)
 	}
 	if state != nil {
 		state.empty.add(emptyRange{c.From, at})
-		next.ManyKeys = next.Found && !next.Lost && l.manyKeys(c.Slots, at.offset, readAfter)
+		next.ManyKeys = next.Found && !next.Lost && l.manyKeys(lane, at.offset, readAfter)
 	}
 	if committed && !l.key.Committed {
 		next = fetch.NextRecord{} // the record may be an aborted one
@@ -65,21 +64,21 @@ func (l *logCache) judgeDeleted(s fetch.Selector, committed bool, deleted summar
 	if !l.key.indexed() {
 		return l.judge(committed, s.Bucket, deleted, now)
 	}
-	if l.lane(s.Slots).hadRecord(deleted) {
+	if l.lane(laneIDOfSelector(s)).hadRecord(deleted) {
 		return summary.HasRecords, nil
 	}
 	return summary.Unknown, nil
 }
 
-// nextRecord returns how far a segment has no record of some slots from a position on, and whether one follows.
-func (s *segment) nextRecord(slots keyrange.Range, from position) (at position, found bool) {
+// nextRecord returns how far a segment has no record of a lane or its bucket from a position on, and whether one follows.
+func (s *segment) nextRecord(lane laneID, from position) (at position, found bool) {
 	if s.index == nil {
 		if s.batchAt(from.offset) < len(s.batches) {
 			return from, true
 		}
 		return s.end(), false
 	}
-	offset, epoch, found := s.index.Next(slots, from.offset)
+	offset, epoch, found := s.indexFor(lane.order).Next(lane.slots, from.offset)
 	switch {
 	case !found:
 		return s.end(), false
@@ -90,14 +89,14 @@ func (s *segment) nextRecord(slots keyrange.Range, from position) (at position, 
 }
 
 // manyKeys reports whether the first cached records of a range from an offset on have more than one slot.
-func (l *logCache) manyKeys(r keyrange.Range, from int64, readAfter time.Time) bool {
+func (l *logCache) manyKeys(lane laneID, from int64, readAfter time.Time) bool {
 	b := &l.buckets[0]
 	sampled, first := 0, uint32(0)
 	for _, s := range b.segments[b.search(from):] {
-		if s.first >= from+sampledOffsets || !s.read.After(readAfter) {
+		if s.first >= from+sampledOffsets || !s.read.After(readAfter) || s.indexFor(lane.order) == nil {
 			break
 		}
-		for _, slot := range s.index.Slots(r, max(from, s.first)) {
+		for _, slot := range s.indexFor(lane.order).Slots(lane.slots, max(from, s.first)) {
 			if sampled == 0 {
 				first = slot
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 const (
@@ -22,8 +23,9 @@ const (
 type read struct {
 	task
 	request        FetchRequest
-	takes          int64 // see plan
-	high, logStart int64 // as known when it began
+	takes          int64        // see plan
+	high, logStart int64        // as known when it began
+	orders         []order.Rule // likewise
 
 	// The lock of its logCache guards these.
 	awaited bool           // by a fetch below the end of the log
@@ -87,6 +89,7 @@ func (l *logCache) read(offset, missing int64, arrived, now time.Time) *read {
 		return r
 	}
 	r := &read{request: FetchRequest{Log: l.key.Log, Offset: offset, Committed: l.key.Committed}, high: l.bounds.high, logStart: l.bounds.logStart}
+	r.orders = l.orders
 	r.request.MaxBytes, r.takes = l.plan(missing)
 	if offset >= l.bounds.end {
 		r.request.Wait, r.request.MaxBytes = tailWait, max(r.request.MaxBytes, min(minTailBytes, l.cache.cfg.ReadBytes))

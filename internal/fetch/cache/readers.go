@@ -28,8 +28,8 @@ type reader struct {
 	offset  int64 // from which it needs records next
 	behind  bool  // the log has more for it
 	at      time.Time
-	pause   time.Duration  // the longest recent one between two of its fetches
-	slots   keyrange.Range // of a lane
+	pause   time.Duration // the longest recent one between two of its fetches
+	laneID                // of a lane
 	// Its speed is measured from older; newer replaces that when it is speedWindow old.
 	older, newer milestone
 }
@@ -80,7 +80,7 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	}
 	own.pause = max(own.pause-now.Sub(own.at)/2, now.Sub(own.at))
 	if p.Lane != nil {
-		own.slots = p.Ranges[0]
+		own.laneID = p.laneID()
 	}
 	own.fetched = p.Offset
 	own.offset = p.reached.offset
@@ -95,7 +95,7 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 // follows each hand-over and each new connection. If the other is of a second group instead, it returns with its next fetch.
 func (r *readers) succeed(id uint64, p *Part) int {
 	i := slices.IndexFunc(r.list, func(o reader) bool {
-		return o.slots.Covers(p.Ranges[0]) && o.older.offset <= p.Offset && p.Offset < o.offset
+		return (o.order == p.Order || o.slots == keyrange.Whole()) && o.slots.Covers(p.Ranges[0]) && o.older.offset <= p.Offset && p.Offset < o.offset
 	})
 	if i >= 0 {
 		r.list[i].id = id

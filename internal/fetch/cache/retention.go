@@ -90,7 +90,7 @@ func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
 	b := &l.buckets[p.Bucket.Index]
 	selector, judged := p.Bucket.Selector(), &b.gaps
 	if p.Lane != nil {
-		selector, judged = fetch.Slots(p.Ranges[0]), &l.lane(p.Ranges[0]).gaps
+		selector, judged = fetch.Slots(p.Ranges[0]).By(p.Order), &l.lane(p.laneID()).gaps
 	}
 	g := judged.of(p)
 	at := l.skipEmptyOf(p, position{max(p.reached.offset, g.passed), -1})
@@ -125,7 +125,7 @@ func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
 // skipEmptyOf returns the first position at or after at where a part may have, or may have had, a record.
 func (l *logCache) skipEmptyOf(p *Part, at position) position {
 	if p.Lane != nil {
-		return l.skipEmpty(l.lane(p.Ranges[0]), at)
+		return l.skipEmpty(l.lane(p.laneID()), at)
 	}
 	return l.buckets[p.Bucket.Index].empty.skip(at)
 }

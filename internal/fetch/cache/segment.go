@@ -17,9 +17,11 @@ type segment struct {
 
 	// One of the two describes the records.
 	batches []split.Batch
-	index   *split.Index
-	thinned float64 // the share of all slots whose records it lacks; see thin.go
-	freed   int64   // the bytes of those records
+	index   *split.Index // under the zero rule of order
+
+	ordered []orderedIndex // beside index; see orders.go
+	thinned float64        // the share of all slots whose records it lacks; see thin.go
+	freed   int64          // the bytes of those records
 
 	// At least one of the two has the records.
 	memory    *region
@@ -36,7 +38,7 @@ func (s *segment) overhead() int64 {
 	const fixed, perBatch = 256, 24
 	n := fixed + perBatch*len(s.batches)
 	if s.index != nil {
-		n += s.index.Size()
+		n += s.index.Size() * (1 + len(s.ordered))
 	}
 	return 2 * int64(n)
 }

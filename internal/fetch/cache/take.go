@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -17,7 +18,8 @@ type Part struct {
 	Bucket    fetch.Bucket
 	// Ranges selects the records of a Bucket with the zero Rule by their slots; at least one, and none is empty. The slice must not change.
 	Ranges []keyrange.Range
-	Lane   *Lane // nil: the part is none
+	Lane   *Lane      // nil: the part is none
+	Order  order.Rule // of a lane
 	// Blank says that the part has no log, and never a record.
 	Blank bool
 	// Turn orders the parts when they take their records: the lowest goes first, and of equal ones the lowest lane or the first of the request.
@@ -106,6 +108,7 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		return false
 	}
 	l.used = now
+	l.indexBy(p.Order)
 	if p.since.IsZero() {
 		p.since = l.arrival(f, p)
 	}
@@ -209,7 +212,7 @@ func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 		if offset > l.bounds.high {
 			return p.verify(&r.task, f.signal) // only the leader knows whether that is out of range
 		}
-		return r.awaitRecords(p, newIdlePart(f, bucket, p.Ranges))
+		return r.awaitRecords(p, newIdlePart(f, p))
 	}
 	// Each read brings at least one batch, and those of all parts may be more than the cache holds. The first parts go first.
 	_, takes := l.plan(anyOffsets)

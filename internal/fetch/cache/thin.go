@@ -45,11 +45,11 @@ func (l *logCache) thin(s *segment, now time.Time) (freed int64) {
 	if s.memory == nil || s.pins > 0 || s.size < minThinBytes || s.size > split.ScratchBytes {
 		return 0
 	}
-	ranges, share := l.slotsBefore(s.next, now)
-	if share > thinTo*(1-s.thinned) {
+	by, ranges, share := l.slotsBefore(s, now)
+	if by == nil || share > thinTo*(1-s.thinned) {
 		return 0
 	}
-	records, index := s.index.Thin(ranges, s.memory.pieces)
+	records, index := by.Thin(ranges, s.memory.pieces)
 	freed = regionBytes(s.size) - regionBytes(len(records))
 	if len(ranges) == 0 {
 		l.dropSegment(s)
@@ -63,7 +63,10 @@ func (l *logCache) thin(s *segment, now time.Time) (freed int64) {
 	if len(records) > 0 {
 		s.memory = arena.store([][]byte{records}, len(records))
 	}
-	s.index, s.size = index, len(records)
+	s.index, s.size = s.index.Like(index), len(records)
+	for i := range s.ordered {
+		s.ordered[i].Index = s.ordered[i].Like(index)
+	}
 	s.thinned = 1 - share
 	s.freed += freed
 	return freed
@@ -78,14 +81,21 @@ func (s *segment) weigh(due time.Duration) time.Duration {
 	return time.Duration(float64(due) * float64(held) / float64(held+s.freed))
 }
 
-// slotsBefore returns the slots of the active lanes that have last fetched below an offset, and their share of all slots.
-func (l *logCache) slotsBefore(offset int64, now time.Time) (ranges []keyrange.Range, share float64) {
+// slotsBefore returns the slots of the active lanes that have a segment ahead, their share of all slots, and the index that they use. That is
+// nil if they use several.
+func (l *logCache) slotsBefore(s *segment, now time.Time) (by *split.Index, ranges []keyrange.Range, share float64) {
+	by = s.index
 	list := l.readers[0].list
 	slices.SortFunc(list, func(a, b reader) int { return cmp.Compare(a.slots.Lo, b.slots.Lo) }) // in place, for the next segment
 	for i := range list {
-		if list[i].fetched >= offset || !list[i].active(now) {
+		if list[i].fetched >= s.next || !list[i].active(now) {
 			continue
 		}
+		own := s.indexFor(list[i].order)
+		if ranges != nil && own != by {
+			return nil, nil, 1
+		}
+		by = own
 		r := list[i].slots
 		if last := len(ranges) - 1; last >= 0 && uint64(r.Lo) <= uint64(ranges[last].Hi)+1 {
 			ranges[last].Hi = max(ranges[last].Hi, r.Hi)
@@ -96,7 +106,7 @@ func (l *logCache) slotsBefore(offset int64, now time.Time) (ranges []keyrange.R
 	for _, r := range ranges {
 		share += float64(r.Size()) / float64(keyrange.Whole().Size())
 	}
-	return ranges, share
+	return by, ranges, share
 }
 
 func (l *logCache) dropSegment(s *segment) {

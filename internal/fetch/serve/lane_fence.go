@@ -28,7 +28,7 @@ func (f *cachedFetch) fenceLanes(client lane.Client) {
 		return
 	}
 	for p := range f.eachFenced {
-		place := mark.Place{Topic: p.Bucket.Topic, ID: p.Bucket.TopicID, Lane: laneOf(p)}
+		place := mark.Place{Topic: p.Bucket.Topic, ID: p.Bucket.TopicID, Lane: laneOf(p), Order: p.Order}
 		reader.fetches = append(reader.fetches, mark.Fetch{Reader: mark.Reader{Client: client, Place: place}, Offset: p.Offset})
 	}
 	f.cfg.Fence.Admit(f.conn.service.ctx, &reader.tracks, reader.fetches)

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -42,6 +43,7 @@ type Target struct {
 
 	marking scale.Marking  // of a scaled input
 	slots   keyrange.Range // of a lane
+	order   order.Rule     // likewise
 	shownAs int32          // the real partition whose leader and replicas Metadata shows for the number
 }
 
@@ -111,7 +113,7 @@ func (c *Conn) resolve(n numbering, number int32) Target {
 		if partitions := t.Real(inKafka); exists && 0 < partitions && partitions <= number && number < t.Limit(inKafka) {
 			shownAs := number % partitions
 			if l, ok := t.Served(number, inKafka); ok {
-				return Target{Kind: Lane, Bucket: whole(t.Topic, t.ID, l.Partition), slots: l.Range, shownAs: shownAs}
+				return Target{Kind: Lane, Bucket: whole(t.Topic, t.ID, l.Partition), slots: l.Range, order: t.OrderOf(number), shownAs: shownAs}
 			}
 			return Target{Kind: Blank, Bucket: whole(t.Topic, t.ID, shownAs), shownAs: shownAs}
 		}

@@ -4,8 +4,10 @@ import (
 	"iter"
 	"math"
 	"math/bits"
+	"slices"
 	"unsafe"
 
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -14,6 +16,7 @@ type Index struct {
 	first   int64 // offset of the first record
 	records []indexed
 	batches []indexedBatch
+	keyless bool // some record may lack a key
 }
 
 type indexed struct {
@@ -33,7 +36,7 @@ func (s *Splitter) Index() (pieces [][]byte, x *Index) {
 	if len(s.entries) == 0 {
 		return nil, nil
 	}
-	x = &Index{first: s.entries[0].offset, records: make([]indexed, len(s.entries)), batches: make([]indexedBatch, len(s.sources))}
+	x = &Index{first: s.entries[0].offset, records: make([]indexed, len(s.entries)), batches: make([]indexedBatch, len(s.sources)), keyless: s.keyless}
 	pieces = make([][]byte, len(s.sources))
 	end := uint32(0)
 	for i := range s.entries {
@@ -45,6 +48,22 @@ func (s *Splitter) Index() (pieces [][]byte, x *Index) {
 		x.records[i], x.batches[e.source].end = indexed{e.hash, uint32(e.offset - x.first), end}, i+1
 	}
 	return pieces, x
+}
+
+// Serves reports whether the records of an index from [Splitter.Index] have the same slots under a rule of order.
+func (x *Index) Serves(rule order.Rule) bool {
+	return rule.By == order.Key && !(rule.Together && x.keyless)
+}
+
+// Reindex returns the index of the present chunk with the slots of a rule of order. x is the result of [Splitter.Index].
+func (s *Splitter) Reindex(x *Index, rule order.Rule) *Index {
+	ordered := &Index{first: x.first, records: slices.Clone(x.records), batches: x.batches}
+	i := 0
+	s.EachRecord(func(r Record) {
+		ordered.records[i].slot = r.Slot(rule)
+		i++
+	})
+	return ordered
 }
 
 // First returns the offset of the first record.

@@ -9,7 +9,7 @@ import (
 // Thin returns a copy of the records of some ranges, and their index. The pieces are as for [Encoder.Add]. The new index still has the
 // slots and offsets of the other records, and a selection ends before the first of them: see [Selection.Missing].
 func (x *Index) Thin(ranges []keyrange.Range, pieces [][]byte) (records []byte, thinned *Index) {
-	thinned = &Index{first: x.first, records: slices.Clone(x.records), batches: x.batches}
+	thinned = x.Like(x)
 	size := uint32(0)
 	for i, r := range x.records {
 		if has(ranges, r.slot) {
@@ -32,4 +32,14 @@ func (x *Index) Thin(ranges []keyrange.Range, pieces [][]byte) (records []byte, 
 		}
 	}
 	return records, thinned
+}
+
+// Like returns a copy of the index that lacks the same records as a thinned one of the same chunk.
+func (x *Index) Like(thinned *Index) *Index {
+	like := *x
+	like.records = slices.Clone(x.records)
+	for i := range like.records {
+		like.records[i].end = thinned.records[i].end
+	}
+	return &like
 }

@@ -1,5 +1,7 @@
 package split
 
+import "github.com/coordinatord/coordinatord/internal/lane/order"
+
 // Record is a record without its value.
 type Record struct {
 	Key       []byte // nil: null
@@ -13,6 +15,9 @@ type Record struct {
 // Header returns the value of the record's last header with a name; nil if there is none, or its value is null. Like the key, it is valid
 // only during the visit.
 func (r Record) Header(name string) []byte { return lastHeader(r.afterKey, name) }
+
+// Slot returns the record's slot under a rule of order.
+func (r Record) Slot(rule order.Rule) uint32 { return rule.Slot(rule.Value(r.Key, r.Header), r.Offset) }
 
 // EachRecord calls visit for each record of the chunk that [Splitter.Next] has decoded. The key is valid only during the call.
 func (s *Splitter) EachRecord(visit func(Record)) {

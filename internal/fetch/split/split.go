@@ -72,6 +72,7 @@ type Splitter struct {
 	chunk   Chunk
 	sources []source
 	entries []entry
+	keyless bool    // some entry may lack a key
 	order   []int32 // indexes of entries, by bucket
 	ends    []int32 // by bucket: where its part of order ends
 }
@@ -121,7 +122,7 @@ func (s *Splitter) forget() {
 	clear(s.sources) // they hold the memory of record sets
 	s.chunk = Chunk{Aborted: -1}
 	s.sources = s.sources[:0]
-	s.entries = s.entries[:0]
+	s.entries, s.keyless = s.entries[:0], false
 	if s.open.batch == nil {
 		s.scratch = s.scratch[:0]
 	}
@@ -237,6 +238,7 @@ func (s *Splitter) decode() error {
 				hash: s.hash(r.key, offset), source: index, body: uint8(r.body),
 			})
 			size += r.size
+			s.keyless = s.keyless || r.key == nil
 		}
 		at, o.last = at+r.size, offset
 	}

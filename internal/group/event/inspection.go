@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -27,6 +28,7 @@ type Holding struct {
 	ID        image.TopicID
 	Partition int32
 	Range     keyrange.Range
+	Order     order.Rule    // of Range
 	Number    int32         // under which it is fetched
 	Age       time.Duration // older fetches do not count
 	// A member that resumes from its commits begins from Low up to High, inclusive. Low is negative if that is not to be judged.

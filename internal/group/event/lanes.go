@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -96,6 +97,7 @@ type GroupPartition struct {
 type Backlog struct {
 	GroupPartition
 	Ranges    []RangeBacklog // may be empty
+	Order     order.Rule     // of Ranges and Profile; the result is void once the group has another
 	AskedAt   time.Duration  // on the machine's clock
 	CheckRead bool           // the lookup fails if the daemon's user may not read the partition
 
@@ -244,7 +246,8 @@ func (ListLanesResult) result() {}
 // LaneDescription is the state of a group's lanes as an operator sees it.
 type LaneDescription struct {
 	Options          lane.Options
-	NoMergeByDefault bool // Mode is NoMerge because of the group's name
+	Order            order.Rule // see kind.LaneState.Order
+	NoMergeByDefault bool       // Mode is NoMerge because of the group's name
 
 	// Useful is how many consumers the group can keep busy, and UsefulWhy the reason; 0: not known.
 	Useful    int

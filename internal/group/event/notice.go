@@ -71,6 +71,7 @@ const (
 	ProbeTrialFailed NoticeKind = "probe trial failed"
 	ProbeEnded       NoticeKind = "probe ended"
 	ProbeImpossible  NoticeKind = "probe impossible"
+	LanesReordered   NoticeKind = "order of lanes set"
 	LanesSplit       NoticeKind = "partition split into lanes"
 	LanesMerged      NoticeKind = "lanes merged"
 	LanesNotMerged   NoticeKind = "lanes not merged"

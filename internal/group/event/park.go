@@ -16,8 +16,9 @@ type ChangePark struct {
 	ID        image.TopicID // of the topic that the caller has read; zero: not checked
 	Partition int32         // a real partition
 	Slot      uint32
-	Offset    int64 // with OpPark: the record that the operator has named; -1: none
-	First     int64 // with OpPark and no such record: no record of the slot waits below this offset
+	OrderBy   string // of the rule by which the caller has found the slot; "": not checked
+	Offset    int64  // with OpPark: the record that the operator has named; -1: none
+	First     int64  // with OpPark and no such record: no record of the slot waits below this offset
 
 	// OpSkip drops the slot's records below To. The caller has read those from From on, and compared their keys. It is refused unless
 	// the slot's offset is at least From and below To.

@@ -51,6 +51,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		st.applyLaneTrust(r)
 	case *ParkUpdate:
 		o = st.applyParkUpdate(r)
+	case *LaneOrder:
+		o = st.applyLaneOrder(r)
 	case *LaneLevel:
 		o = st.applyLaneLevel(r)
 	case *PositionUpdate:
@@ -177,6 +179,7 @@ func (st *State) applyImage(r *GroupImage) {
 	}
 	im.setPositions(r.Positions)
 	im.setViewStarts(r.ViewStarts)
+	im.Order = r.Order.Clone()
 	for i := range r.Staged {
 		st.addStaged(im, r.Staged[i].Clone())
 	}

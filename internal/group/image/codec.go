@@ -44,9 +44,17 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *TopicDrop:
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicDrop), r.Name)
 		return append(dst, r.ID[:]...)
+	case *LaneOrder:
+		return appendOrder(codec.AppendString(append(dst, codec.Format, codec.KindLaneOrder), r.Group), r.Rule)
 	case *LaneDiff:
+		if hasOrders(r.Numbered) {
+			return appendOrders(appendLaneDiff(append(dst, codec.Format, codec.KindOrderedDiff), r.Diff), r.Numbered)
+		}
 		return appendLaneDiff(append(dst, codec.Format, codec.KindLaneDiff), r.Diff)
 	case *LaneTable:
+		if hasOrders(r.Numbered) {
+			return appendOrders(appendExtendedTable(append(dst, codec.Format, codec.KindOrderedTable), r.Table), r.Numbered)
+		}
 		if r.Extended() {
 			return appendExtendedTable(append(dst, codec.Format, codec.KindLaneTableExtended), r.Table)
 		}
@@ -201,6 +209,16 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = withCopy(&r, readStreamsUpdate)
 	case codec.KindLaneDiff:
 		rec = &LaneDiff{readLaneDiff(&r)}
+	case codec.KindLaneOrder:
+		rec = &LaneOrder{Group: r.Name(), Rule: r.order()}
+	case codec.KindOrderedDiff:
+		d := readLaneDiff(&r)
+		r.orders(d.Numbered)
+		rec = &LaneDiff{d}
+	case codec.KindOrderedTable:
+		t := readExtendedTable(&r)
+		r.orders(t.Numbered)
+		rec = t
 	case codec.KindLaneTableExtended:
 		rec = readExtendedTable(&r)
 	case codec.KindLaneTable:

@@ -2,9 +2,11 @@ package image
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/codec"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -105,6 +107,27 @@ func readLaneDiff(r *reader) *lane.Diff {
 // appendExtendedTable appends a table as its difference from none, and its serial numbers.
 func appendExtendedTable(dst []byte, t *lane.Table) []byte {
 	return appendSerialLanes(appendLaneDiff(dst, new(lane.Table).DiffTo(t)), t.Lanes)
+}
+
+// hasOrders reports whether numbers need the kinds that store their rules.
+func hasOrders(numbered []lane.Numbered) bool {
+	return slices.ContainsFunc(numbered, func(e lane.Numbered) bool { return e.Order != order.Rule{} })
+}
+
+func appendOrders(dst []byte, numbered []lane.Numbered) []byte {
+	for _, e := range numbered {
+		dst = appendOrder(dst, e.Order)
+	}
+	return dst
+}
+
+func (r *reader) orders(numbered []lane.Numbered) {
+	for i := range numbered {
+		numbered[i].Order = r.order()
+	}
+	if !hasOrders(numbered) {
+		r.Fail(codec.ErrRange)
+	}
 }
 
 func readExtendedTable(r *reader) *LaneTable {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -48,7 +49,16 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 	txnFirst.Lanes = &LaneImage{Starts: first.Lanes.Starts, Verified: first.Lanes.Verified, Transactional: true}
 	txnShared.Partitions = append([]*PartitionImage{&txnFirst}, shared.Partitions[1:]...)
 	txn.Shared = &txnShared
+	invoices, ordered := order.Rule{By: order.Header, Header: "invoice", Together: true}, split
+	ordered.Order = invoices
+	byRule := &lane.Table{Topic: "orders", ID: id, Sequence: 1, Partitions: 1, First: 100, Numbered: []lane.Numbered{
+		{Number: 100, Range: half}, {Number: 175, Range: half, Order: invoices}, {Number: 176, Range: half, Order: order.Rule{By: order.None}},
+	}}
 	return map[string]Record{
+		"lane_order":                &LaneOrder{Group: "billing", Rule: order.Default},
+		"ordered_image":             &ordered,
+		"ordered_table":             &LaneTable{byRule},
+		"ordered_diff":              &LaneDiff{new(lane.Table).DiffTo(byRule)},
 		"split_image_transactional": &txn,
 		"lane_switch_no_merge":      &LaneSwitch{Group: "billing", Mode: lane.Off, Options: &lane.Options{NoMerge: true, ParkAfter: lane.MinParkAfter}, Level: true, V2: true},
 		"lane_switch_newer_options": &LaneSwitch{Group: "billing", Mode: lane.On, V2: true, Options: &lane.Options{

@@ -22,6 +22,7 @@ var sections = []section{
 	transactionalSection,
 	replaySection,
 	viewStartsSection,
+	orderSection,
 }
 
 // appendTaggedImage appends a whole group. One that needs no section keeps a kind that earlier releases read.

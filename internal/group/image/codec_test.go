@@ -165,6 +165,8 @@ func newOfKind(kind string) Record {
 		return new(RangeUpdate)
 	case "RangeCommit":
 		return new(RangeCommit)
+	case "LaneOrder":
+		return new(LaneOrder)
 	case "LaneDiff":
 		return new(LaneDiff)
 	case "LaneTable":
@@ -247,7 +249,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 32, "a golden record of each kind")
+	require.Len(t, seen, 33, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

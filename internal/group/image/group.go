@@ -133,6 +133,7 @@ func (im *Group) fill(r *GroupImage) {
 	r.Shared = im.Ranges.image()
 	r.Positions = im.Positions
 	r.ViewStarts = im.ViewStarts
+	r.Order = im.Order
 	r.Staged = im.Staged
 	r.Consumers = im.Consumers
 	r.Streams = im.Streams

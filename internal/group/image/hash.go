@@ -37,6 +37,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.ViewStarts != nil {
 		h.bytes(appendViewStarts(nil, r.ViewStarts))
 	}
+	if orderSection.present(r) {
+		h.text(r.Order.String())
+	}
 	if r.Positions != nil {
 		h.bytes(appendPositions(nil, r.Positions))
 	}

@@ -116,8 +116,8 @@ func (s *Ranges) PlainHolds(p *PartitionImage) bool {
 
 // mayCut reports whether r can be a range of the cut. One that is no half needs a number, which no table of v0.3.0 has for it: so every
 // release applies a grant alike.
-func (st *State) mayCut(p *PartitionImage, r keyrange.Range) bool {
-	return isHalf(r) || st.LaneTable(p.Topic).Has(lane.Lane{Partition: p.Partition, Range: r})
+func (st *State) mayCut(im *Group, p *PartitionImage, r keyrange.Range) bool {
+	return isHalf(r) || st.LaneTable(p.Topic).Has(lane.Lane{Partition: p.Partition, Range: r}, im.Order)
 }
 
 // cutFor makes r a range of the cut, for a grant to a plain member. verified is used if that splits the partition.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -17,7 +18,7 @@ func TestADifferenceDoesNotGrowWithItsTable(t *testing.T) {
 	next := &lane.Table{Topic: "t", ID: id, Sequence: 1, Partitions: 1, First: 100}
 	for i := range uint32(100) {
 		client, slot := lane.Client{ID: fmt.Sprint(i)}, keyrange.Range{Lo: i, Hi: i}
-		numbering := next.Numbering("g")
+		numbering := next.Numbering("g", order.Rule{})
 		numbering.Enter(next, []lane.Lane{{Range: slot}})
 		next.Show(client, 128)
 		next.Scope[0].Count++
@@ -66,11 +67,11 @@ func TestACutMayHaveAnyIntervalThatHasANumber(t *testing.T) {
 	st, id := New(nil), TopicID{1}
 	p, middle := &PartitionImage{Topic: "t", ID: id}, keyrange.Range{Lo: 1<<31 - 5, Hi: 1<<31 + 5}
 	st.Apply(&TopicUpsert{Name: "t", ID: id, Partitions: 1})
-	require.False(t, st.mayCut(p, middle))
+	require.False(t, st.mayCut(new(Group), p, middle))
 	st.Apply(&LaneDiff{&lane.Diff{
 		Topic: "t", ID: id, Sequence: 1, Partitions: 1, First: 100, Numbered: []lane.Numbered{{Number: 175, Range: middle}},
 	}})
-	require.True(t, st.mayCut(p, middle))
+	require.True(t, st.mayCut(new(Group), p, middle))
 
 	for _, step := range []struct {
 		granted keyrange.Range

@@ -51,7 +51,7 @@ func (st *State) eachHeldRange(im *Group, visit func(member int, topic string, p
 	numbers := make(map[TopicID]map[lane.Lane]int32)
 	for _, p := range im.Ranges.Partitions {
 		if table := st.LaneTable(p.Topic); table != nil && table.ID == p.ID && numbers[p.ID] == nil {
-			numbers[p.ID] = table.Numbers(im.Name)
+			numbers[p.ID] = table.Numbers(im.Name, im.Order)
 		}
 		for piece := range p.Cut() {
 			for _, owner := range p.Owners.In(piece) {

@@ -21,7 +21,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 	}
 	switch c.Kind {
 	case ChangeGrant:
-		if im.Ranges.IsPlain(c.Worker) && st.mayCut(p, c.Range) && p.FreeIn(c.Range) {
+		if im.Ranges.IsPlain(c.Worker) && st.mayCut(im, p, c.Range) && p.FreeIn(c.Range) {
 			if c.Range != keyrange.Whole() && im.Uncommitted(p) && p.Lanes == nil {
 				return false
 			}

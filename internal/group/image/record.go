@@ -1,6 +1,9 @@
 package image
 
-import "github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+import (
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
+)
 
 // PartitionSet names partitions of a topic.
 type PartitionSet = consumerproto.PartitionSet
@@ -118,6 +121,7 @@ type GroupImage struct {
 
 	Positions  *Positions  `json:",omitempty"` // nil: none
 	ViewStarts []ViewStart `json:",omitempty"`
+	Order      order.Rule  `json:",omitzero"`
 }
 
 // Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.

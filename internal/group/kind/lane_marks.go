@@ -8,9 +8,9 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// PlaceOf names a lane for [LaneState.Marks].
-func PlaceOf(pi *image.PartitionImage, slots keyrange.Range) mark.Place {
-	return mark.Place{Topic: pi.Topic, ID: pi.ID, Lane: lane.Lane{Partition: pi.Partition, Range: slots}}
+// PlaceOf names a lane of the group for [LaneState.Marks].
+func (g *Group) PlaceOf(pi *image.PartitionImage, slots keyrange.Range) mark.Place {
+	return mark.Place{Topic: pi.Topic, ID: pi.ID, Lane: lane.Lane{Partition: pi.Partition, Range: slots}, Order: g.Image.Order}
 }
 
 // fenceTerms reads the terms of a mark from the image.

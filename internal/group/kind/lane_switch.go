@@ -7,12 +7,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
-// Mode returns the mode that is in effect: [LaneState.ConfiguredMode], or Off during a hand-over.
+// Mode returns the mode that is in effect: [LaneState.ConfiguredMode], or Off during a hand-over, and while the lanes of a
+// former order are levelled.
 func (s *LaneState) Mode(group string) lane.Mode {
-	if s.Releases[group] != nil {
+	mode := s.ConfiguredMode(group)
+	if s.Releases[group] != nil || mode.Enabled() && s.OrderStep(group) == OrderLevels {
 		return lane.Off
 	}
-	return s.ConfiguredMode(group)
+	return mode
 }
 
 // ConfiguredMode returns the mode of a group with the setting and its default for merges applied: On, NoMerge or Off.

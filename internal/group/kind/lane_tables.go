@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 const (
@@ -60,8 +61,13 @@ type TopicLanes struct {
 	silence     silence
 	staleCopies []StaleCopy // of a dead-letter topic, as of the last survey
 
-	numberings map[int32]lane.Numbering // a cache by first number, for the numbers of indexed
+	numberings map[numberingKey]lane.Numbering // a cache, for the numbers of indexed
 	indexed    tableExtent
+}
+
+type numberingKey struct {
+	first int32
+	order order.Rule
 }
 
 // tableExtent changes whenever the numbers of a table do.
@@ -129,13 +135,16 @@ func (t *TopicLanes) Numbering(group string) lane.Numbering {
 	}
 	if extent := (tableExtent{table.First, len(table.Lanes) + len(table.Numbered)}); extent != t.indexed {
 		t.indexed = extent
-		t.numberings = make(map[int32]lane.Numbering)
+		t.numberings = make(map[numberingKey]lane.Numbering)
 	}
-	first := table.FirstOf(group)
-	n, ok := t.numberings[first]
+	key := numberingKey{first: table.FirstOf(group)}
+	if im := t.tables.leader.Durable.Group(group); im != nil {
+		key.order = im.Order
+	}
+	n, ok := t.numberings[key]
 	if !ok {
-		n = table.Numbering(group)
-		t.numberings[first] = n
+		n = table.Numbering(group, key.order)
+		t.numberings[key] = n
 	}
 	return n
 }

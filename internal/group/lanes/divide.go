@@ -115,11 +115,15 @@ func hasIdle(in *lane.Input) bool {
 	})
 }
 
+const orderChanges = "the order of the lanes changes"
+
 // mustMerge returns why the lanes of a co-partitioned set cannot go on; "" if they can.
 func (pl *Planner) mustMerge(cp *copartitioned, laneHolders int) string {
 	switch {
 	case layout.ReturnsToKafka(pl.group):
 		return "the group returns to Kafka"
+	case pl.reorders && pl.lanes.ConfiguredMode(pl.group.Name).Enabled():
+		return orderChanges
 	case !pl.mode.Enabled():
 		return "lanes are switched off"
 	}

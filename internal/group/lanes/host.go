@@ -74,6 +74,7 @@ type common struct {
 
 	mode      lane.Mode
 	levels    bool // see [kind.LaneState.Levels]
+	reorders  bool // the group is to get another rule of order, so no further partition is split
 	transacts bool // a plain member has committed in a transaction
 
 	topicSets    []*topicSet

@@ -21,7 +21,7 @@ func expectsParks(g *kind.Group) bool {
 
 // forcesLanes reports whether a partition needs lanes even for a single member.
 func (pl *Planner) forcesLanes(key layout.Key) bool {
-	return pl.mode.Enabled() && (needsCut(pl.partitionOf(key)) || pl.probed[key] != nil)
+	return pl.mode.Enabled() && !pl.reorders && (needsCut(pl.partitionOf(key)) || pl.probed[key] != nil)
 }
 
 func needsCut(pi *image.PartitionImage) bool {
@@ -49,7 +49,11 @@ func skippedIn(pi *image.PartitionImage, r keyrange.Range) (slots []image.Park) 
 // wait for facts about the members, which may never live long enough to show them.
 func (pl *Planner) whyNotCut(cp *copartitioned) string {
 	ts := cp.topicSet
-	if why := pl.mustMerge(cp, ts.laneHolders()); why != "" {
+	why := pl.mustMerge(cp, ts.laneHolders())
+	if why == orderChanges { // that waits for a park
+		why = pl.whyUnserved(cp, ts.laneHolders())
+	}
+	if why != "" {
 		if i := slices.IndexFunc(ts.members, func(mb *Member) bool { return mb.noLanes != "" }); i >= 0 && ts.laneHolders() == 0 {
 			why += ": " + ts.members[i].noLanes
 		}

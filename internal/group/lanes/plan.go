@@ -199,6 +199,7 @@ func (pl *Planner) splittable(ts *topicSet, key layout.Key) bool {
 		// The partition has no frontier yet, a finding forbids its split, or the checks before a split have not passed.
 	case pi.Lanes != nil:
 		return true
+	case pl.reorders:
 	case pl.group.Image.Uncommitted(pi) && (w == nil || !w.empty || ts.hasWorkers):
 		// Without a commit, only a partition that has no record for the group is split, and only among consumers.
 		if ts.wantsLanes && w != nil && w.uncommitted {

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
 
@@ -24,6 +25,7 @@ type Planner struct {
 	waits []string // notes of the ordinary course, which are not logged
 
 	// The facts that the last target was computed from.
+	order        order.Rule
 	observed     []lane.Finding
 	oldFetchers  []*Member
 	silent       bool   // see [observe.Group.IsSilent]
@@ -72,6 +74,13 @@ func (pl *Planner) Watchdog() *Watchdog {
 // Prepare reads the switch, the findings and the probe, before a target is computed.
 func (pl *Planner) Prepare() {
 	pl.mode, pl.levels = pl.lanes.Mode(pl.group.Name), pl.lanes.Levels(pl.group.Name)
+	pl.reorders = pl.lanes.OrderStep(pl.group.Name) != kind.OrderHolds
+	if pl.order != pl.group.Image.Order {
+		pl.order = pl.group.Image.Order
+		for _, w := range pl.watcher.watches { // the order is not seen
+			w.forgetLanes()
+		}
+	}
 	pl.collectFindings()
 	pl.readProbe()
 }
@@ -155,8 +164,7 @@ func (pl *Planner) NextDeadline() time.Duration {
 func (pl *Planner) Truncated(key layout.Key, split bool) {
 	w := pl.watcher.watchAt(key)
 	w.ends = nil
-	w.backlogs = nil
-	clear(w.advanced)
+	w.forgetLanes()
 	if split { // at a daemon of v0.4.0, a lane that moves would get no records until then
 		pl.balanceAt = pl.leader.Now + lane.WithholdFor
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane/mark"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
@@ -80,7 +79,7 @@ func (wd *Watchdog) restoreOwner(cp *copartitioned) {
 
 // lostMark reports whether a lane has to be revoked because its mark is lost. The first call for a loss logs it.
 func (pl *Planner) lostMark(mb *Member, pi *image.PartitionImage, r keyrange.Range) bool {
-	lost, news := pl.lanes.Marks.Of(pl.group.Name, kind.PlaceOf(pi, r)).Lost()
+	lost, news := pl.lanes.Marks.Of(pl.group.Name, pl.group.PlaceOf(pi, r)).Lost()
 	if news {
 		number, _ := NumberOf(pl.group, layout.KeyOf(pi), r)
 		pl.leader.Notice(event.Notice{
@@ -95,6 +94,6 @@ func (pl *Planner) lostMark(mb *Member, pi *image.PartitionImage, r keyrange.Ran
 // keepsPosition reports whether a member has given up a lane with a lost mark, and has yet to get an assignment without it. An eager client
 // such as kafka-python would otherwise go on where it was.
 func (pl *Planner) keepsPosition(mb *Member, pi *image.PartitionImage, r keyrange.Range) bool {
-	owner, at := pl.lanes.Marks.Of(pl.group.Name, kind.PlaceOf(pi, r)).LostBy()
+	owner, at := pl.lanes.Marks.Of(pl.group.Name, pl.group.PlaceOf(pi, r)).LostBy()
 	return owner == mb.ID && !mb.Cooperative && mb.SyncedAt < at
 }

@@ -193,6 +193,9 @@ func subscribersOf(g *kind.Group, members []*Member) []subscriber {
 	for i, mb := range members {
 		at := g.Image.MemberIndex(mb.ID)
 		out[i] = subscriberOf(&g.Image.Members[at], g.Image.Ranges.MemberAt(at))
+		if g.AwaitsOrder(mb.Plain) {
+			out[i].topics = nil
+		}
 	}
 	return out
 }

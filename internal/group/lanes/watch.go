@@ -7,7 +7,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
@@ -250,7 +249,7 @@ func (ws *Watcher) advanceLanes(key layout.Key, pi *image.PartitionImage, w *wat
 func (ws *Watcher) advance(pi *image.PartitionImage, b *event.RangeBacklog, to keyrange.Position) {
 	ws.host.QueueChange(layout.AdvanceOf(layout.KeyOf(pi), b, to))
 	if to.Offset > b.From && ws.resumesAtCommit() {
-		ws.lanes.Marks.Of(ws.group.Name, kind.PlaceOf(pi, b.Range)).AdvancedTo(to.Offset)
+		ws.lanes.Marks.Of(ws.group.Name, ws.group.PlaceOf(pi, b.Range)).AdvancedTo(to.Offset)
 	}
 }
 
@@ -313,4 +312,10 @@ func (ws *Watcher) BacklogOf(key layout.Key, r keyrange.Range) (_ event.RangeBac
 func (ws *Watcher) reachedBy(key layout.Key, r keyrange.Range) int64 {
 	low, _ := ws.partitionOf(key).Frontier.Low(r)
 	return max(low.Offset, ws.watchOf(key).backlogs.of(r).Next.Offset)
+}
+
+// forgetLanes drops what the lookups have shown of each lane.
+func (w *watch) forgetLanes() {
+	w.backlogs = nil
+	clear(w.advanced)
 }

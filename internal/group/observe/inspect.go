@@ -75,7 +75,7 @@ func (g *Group) Inspect(st *image.State, im *image.Group, now time.Duration) eve
 		}
 		q := event.Holding{
 			Client: h.member.client, Topic: h.topic, ID: st.PresentID(h.topic, image.TopicID{}), Partition: h.partition, Range: h.slots, Number: h.number,
-			Age: now - h.GrantedAt, Low: h.low, Committed: h.committed(st, im).Offset, GrantedAt: h.GrantedAt,
+			Age: now - h.GrantedAt, Low: h.low, Committed: h.committed(st, im).Offset, GrantedAt: h.GrantedAt, Order: im.Order,
 			High: h.high + 1, // some clients commit the offset of their last record
 			Held: h.withheld && h.isHeldWhole(st), Chosen: h.chosen,
 		}

@@ -29,6 +29,8 @@ func (g *Group) joinError(j *event.Join) string {
 		return "the group has --max-rate, which cannot limit the fetches of workers"
 	case len(j.Range.Workers) == 0:
 		return "declares no worker"
+	case g.WhyNoWorkers() != "":
+		return g.WhyNoWorkers()
 	}
 	seen := make(map[string]struct{}, len(j.Range.Workers))
 	for _, w := range j.Range.Workers {

@@ -22,6 +22,7 @@ type Group struct {
 	*kind.Group
 	kind.MemberSet[member]
 	sharedMembers []*sharedMember // parallel to Members
+	orderStep     kind.OrderStep  // at the last target
 
 	active     bool // between Activate and Deactivate
 	inherited  bool // it was a range group before this leader loaded it

@@ -79,7 +79,7 @@ type plainEntry struct {
 	*image.OffsetPartition
 	pi            *image.PartitionImage // nil: no frontier
 	low           int64                 // the lowest offset of its slots; -1: none
-	renumbered    bool                  // the group knows the lane under another number by now
+	renumbered    bool                  // the group knows the lane under another number by now, or orders by another rule
 	held, dropped bool
 }
 
@@ -97,7 +97,7 @@ func (g *Group) readPlainCommit(mb *member, c *event.Commit) *plainCommit {
 			if at := len(pc.entries); at < len(c.Ranges) && c.Ranges[at].Lane {
 				e.slots = c.Ranges[at].Entries[0].Range
 				table := g.Leader.Durable.LaneTable(t.Name)
-				e.renumbered = table != nil && c.Ranges[at].Number < table.FirstOf(g.Name)
+				e.renumbered = table != nil && (c.Ranges[at].Number < table.FirstOf(g.Name) || table.OrderOf(c.Ranges[at].Number) != g.Image.Order)
 			}
 			pc.add(e)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // recreatedUnderLanes returns a world whose topic was recreated while a member was too busy to give up its lanes. That member is no
@@ -38,7 +39,7 @@ func recreatedUnderLanes(t *testing.T, cooperative bool, partitions int32) (*lan
 
 func (w *laneWorld) requireWholeAndRead() {
 	w.T.Helper()
-	for number := range w.table().All() {
+	for number := range w.table().All(order.Default) {
 		require.Fail(w.T, "a fetch of the deleted topic's lane would be served from the new log", "number %d", number)
 	}
 	require.NotZero(w.T, w.committed(0), "the whole partition is read meanwhile")

@@ -2,7 +2,6 @@ package ranges
 
 import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/lane/mark"
 )
 
@@ -19,7 +18,7 @@ func (g *Group) followMarks(inherits bool) {
 func (g *Group) eachGrant(yield func(mark.Grant) bool) {
 	for _, pi := range g.Image.SplitPartitions() {
 		for r := range pi.Cut() {
-			grant, owner := mark.Grant{Place: kind.PlaceOf(pi, r)}, pi.SoleOwner(r)
+			grant, owner := mark.Grant{Place: g.PlaceOf(pi, r)}, pi.SoleOwner(r)
 			if mb := g.workers[owner.Worker]; mb != nil && mb.Plain {
 				grant.Member, grant.Client = mb.ID, g.LaneState.Client(mb.Client)
 				grant.Lease, grant.Unset = owner.Lease, g.Image.Uncommitted(pi) || pi.LaneCommit(r).Offset < 0
@@ -34,7 +33,7 @@ func (g *Group) eachGrant(yield func(mark.Grant) bool) {
 // voidMarks follows a truncation of a partition's log.
 func (g *Group) voidMarks(pi *image.PartitionImage) {
 	for r := range pi.Cut() {
-		g.LaneState.Marks.Truncated(g.Name, kind.PlaceOf(pi, r))
+		g.LaneState.Marks.Truncated(g.Name, g.PlaceOf(pi, r))
 	}
 }
 
@@ -53,7 +52,7 @@ func (pc *plainCommit) passesMark(e *plainEntry) bool {
 	if !g.Leader.Config.Lanes.Fenced || e.Offset < 0 { // a negative offset is stored as the lane's own, or as the log start
 		return false
 	}
-	admitted, changed := g.LaneState.Marks.Commit(g.Name, kind.PlaceOf(e.pi, e.slots), e.low, e.Offset)
+	admitted, changed := g.LaneState.Marks.Commit(g.Name, g.PlaceOf(e.pi, e.slots), e.low, e.Offset)
 	if changed {
 		g.MarkExceeded()
 	}
@@ -65,7 +64,7 @@ func (pc *plainCommit) passesMark(e *plainEntry) bool {
 // STALE_MEMBER_EPOCH, but Java repeats such a commit until its rebalance timeout before it gives the lane up.
 func (pc *plainCommit) stopAtMark(e *plainEntry, p *image.RangePartition) image.Code {
 	switch g := pc.g; {
-	case pc.inTxn || !g.LaneState.Marks.Of(g.Name, kind.PlaceOf(e.pi, e.slots)).IsLost():
+	case pc.inTxn || !g.LaneState.Marks.Of(g.Name, g.PlaceOf(e.pi, e.slots)).IsLost():
 		return pc.dropPassing(e, p)
 	case pc.mb.Profile != nil:
 		return image.UnknownMemberID

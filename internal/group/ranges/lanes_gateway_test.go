@@ -34,7 +34,7 @@ func (gw *gateway) fetch(conn any, client lane.Client, l lane.Lane, offset int64
 	if gw.tracks[conn] == nil {
 		gw.tracks[conn] = new(mark.Tracks)
 	}
-	f := &mark.Fetch{Reader: mark.Reader{Client: client, Place: mark.Place{Topic: "t", ID: w.id, Lane: l}}, Offset: offset}
+	f := &mark.Fetch{Reader: mark.Reader{Client: client, Place: mark.Place{Topic: "t", ID: w.id, Lane: l, Order: w.Leader.Image().Group(w.group).Order}}, Offset: offset}
 	f.Track = gw.tracks[conn].Of(gw.ledger, &f.Reader)
 	if f.Track.Admits(offset, false, w.Now) {
 		f.Admission = mark.Admitted

@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -163,7 +164,7 @@ func TestAnEmptyPoolDoesNotEndSplitting(t *testing.T) {
 	w := newLaneWorld(t)
 	full := &lane.Table{Topic: "t", ID: w.id, Sequence: 1, Partitions: 1, First: 100}
 	full.Add([]lane.Numbered{{Number: 20_099}})
-	require.True(t, full.Numbering(w.group).Exhausted())
+	require.True(t, full.Numbering(w.group, order.Default).Exhausted())
 	w.Land(event.Proposal{Record: &image.LaneTable{Table: full}})
 	w.add(4)
 	w.run(20 * time.Second)
@@ -182,7 +183,7 @@ func TestOrdinarySplittingLeavesThePoolAlone(t *testing.T) {
 		w.run(time.Second)
 	}
 	require.Equal(t, 81, w.working(), w.notes())
-	for n := range w.table().All() {
+	for n := range w.table().All(order.Default) {
 		require.False(t, lane.InPool(n), n)
 	}
 }
@@ -192,6 +193,7 @@ func TestTheSerialNumbersOfAnOlderReleaseStayInUse(t *testing.T) {
 	low, high := lane.Halves(keyrange.Whole())
 	serial := []lane.Lane{{Range: high}, {Range: low}}
 	w.Land(event.Proposal{Record: &image.LaneTable{Table: &lane.Table{Topic: "t", ID: w.id, Sequence: 1, Partitions: 1, First: 100, Lanes: serial}}})
+	w.Land(event.Proposal{Record: &image.LaneSwitch{Group: w.group, Mode: lane.On}})
 	w.add(2)
 	w.run(15 * time.Second)
 	require.Equal(t, map[int32]lane.Lane{100: serial[0], 101: serial[1]}, w.heldLanes())
@@ -216,7 +218,7 @@ func TestATopicGrowsOverTheNewNumbersToo(t *testing.T) {
 		w.run(laneStep)
 	}
 	require.EqualValues(t, 10_000, w.table().First)
-	for n := range w.table().All() {
+	for n := range w.table().All(order.Default) {
 		require.GreaterOrEqual(t, n, w.table().First)
 	}
 }

@@ -29,6 +29,6 @@ func TestASwitchWithoutOptionsKeepsItsMeaning(t *testing.T) {
 	require.Equal(t, lane.On, mode(), "a switch of v0.3.0 keeps its meaning")
 	enable(lane.Options{})
 	require.Equal(t, lane.NoMerge, mode())
-	require.Equal(t, &image.LaneSwitch{Group: sink, Mode: lane.On, Options: &lane.Options{}}, stored())
+	require.Equal(t, &image.LaneSwitch{Group: sink, Mode: lane.On, Options: &lane.Options{}, V2: true}, stored())
 	require.Equal(t, image.InvalidConfig, enable(lane.Options{DeadLetterTopics: []string{"b", "a"}}))
 }

@@ -26,6 +26,10 @@ func (g *Group) plan() {
 		g.parks = parks
 		g.structure++
 	}
+	if step := g.LaneState.OrderStep(g.Name); g.orderStep != step {
+		g.orderStep = step
+		g.structure++
+	}
 	if g.target == nil || g.planned != g.structure {
 		g.planned = g.structure
 		g.targetTopics = g.knownTopics()
@@ -37,6 +41,9 @@ func (g *Group) plan() {
 		g.withholdParks(p)
 		g.target = p
 		g.version++
+	}
+	if g.orderStep == kind.OrderAdopts {
+		g.LaneState.AdoptOrder(g.Name)
 	}
 	if g.adopted != g.target && g.Leader.Now >= g.roundAt {
 		if g.takesFromLiveWorker(g.target) {
@@ -108,7 +115,7 @@ func (g *Group) planInput() (*assignment.Input, *layout.Plan) {
 	free := make([]int, len(in.Topics)) // unsaturated workers, by topic
 	for k, mb := range g.Members {
 		for _, name := range mb.Topics {
-			if i, ok := slices.BinarySearch(in.Topics, name); ok {
+			if i, ok := slices.BinarySearch(in.Topics, name); ok && !g.AwaitsOrder(mb.Plain) {
 				subscribed[k] = append(subscribed[k], i)
 			}
 		}

@@ -33,6 +33,9 @@ func changePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause ima
 		done(refusal)
 		return
 	}
+	if !g.Image.IsRange() { // the slot is meant by the rule that the group's first lanes will have
+		g.LaneState.AdoptOrder(g.Name)
+	}
 	failed := func(code image.Code) { done(event.ChangeParkResult{Code: code}) }
 	g.Leader.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Leader.Wall, Changes: changes}, &kind.Waiter{Failed: failed, Abandoned: failed, Committed: func(o image.Outcome) {
 		if o.Stale {
@@ -65,6 +68,11 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 		return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the group is giving its offsets to Kafka"}
 	case c.Op == image.OpRetry && c.Topic == "":
 		return retriesOf(g.Image.Parked()), refusePark("the group has no parked key")
+	case c.OrderBy != "" && c.OrderBy != g.LaneState.Order(g.Name).OrderBy():
+		return nil, refusePark("the group has --order-by %s, and the command has found the key by another rule; repeat it, with the daemon's release",
+			g.LaneState.Order(g.Name).OrderBy())
+	case c.Op == image.OpPark && g.LaneState.OrderStep(g.Name) == kind.OrderAdopts && g.Image.IsRange():
+		return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the order of the group's lanes is changing"}
 	case !t.Exists():
 		refusal := refusePark("the group does not read topic %.250q", c.Topic)
 		refusal.NeedsCommit = c.Op == image.OpPark && len(g.Image.Members) == 0 && g.LaneState.Mode(g.Name).Enabled()
@@ -136,7 +144,7 @@ func whyNotParked(g *kind.Group, pl *lanes.Planner, c *image.ParkChange) string 
 	key := layout.NewKey(c.Topic, c.ID, c.Partition)
 	pi, _ := g.Image.ParkAt(c)
 	_, committed := g.Image.Committed(key.Topic, key.ID, key.Partition)
-	enabled := g.LaneState.Mode(g.Name).Enabled()
+	enabled := g.LaneState.ConfiguredMode(g.Name).Enabled()
 	switch unfit := lanes.Unfit(g); {
 	case g.Image.IsStreams():
 		return "a streams group cannot park keys: its tasks own whole partitions"

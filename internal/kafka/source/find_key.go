@@ -22,6 +22,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -57,6 +58,7 @@ type KeyFinder struct {
 
 type keyQuery struct {
 	topic [16]byte
+	rule  order.Rule
 	key   string
 }
 
@@ -69,7 +71,7 @@ type keyResult struct {
 // Find returns one record with the key for each partition of a known topic or view in which it found the key, the newest first. If it
 // found none, the error says why. It reads backwards from the log end offsets, and at the offsets in committed (by partition), where
 // a stuck key would be. It begins reads for at most 64 MiB and 3 s (longer at slow brokers), and awaits the last one as long as ctx allows.
-func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs *watch.Watch, topic string, key []byte, committed map[int32]int64) ([]KeyRecord, error) {
+func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs *watch.Watch, topic string, rule order.Rule, key []byte, committed map[int32]int64) ([]KeyRecord, error) {
 	bounded, cancel := context.WithTimeout(ctx, from.dir.Patience(searchTime))
 	defer cancel()
 	if deadline, ok := ctx.Deadline(); ok {
@@ -85,12 +87,12 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, logs 
 	}
 	d := from.dir
 	id, partitions, _ := d.LookupName(topic)
-	q := keyQuery{id, string(key)}
+	q := keyQuery{id, rule, string(key)}
 	maps.DeleteFunc(f.results, func(_ keyQuery, r keyResult) bool { return now.Sub(r.at) > searchKept })
 	if r, ok := f.results[q]; ok {
 		return r.places, r.err
 	}
-	s := keySearch{source: from, reads: ctx, batches: new(split.Splitter), key: key, found: map[int32]KeyRecord{}}
+	s := keySearch{source: from, reads: ctx, batches: new(split.Splitter), rule: rule, key: key, found: map[int32]KeyRecord{}}
 	s.view = d.Views().Named(topic)
 	if s.view == nil {
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
@@ -118,7 +120,8 @@ type keySearch struct {
 	reads   context.Context // outlasts the search's own, so that a slow broker delivers the read that was begun
 	batches *split.Splitter
 	view    *view.View
-	key     []byte
+	rule    order.Rule
+	key     []byte // the value by which the rule orders
 
 	found map[int32]KeyRecord // by real partition
 	read  int                 // bytes
@@ -126,15 +129,15 @@ type keySearch struct {
 }
 
 func (s *keySearch) run(ctx context.Context, w *watch.Watch, committed map[int32]int64) {
-	order := likelyFirst(s.key, s.view.RealPartitions())
-	logs, bounds := make([]fetch.Log, len(order)), make([]watch.Bounds, len(order))
+	partitions := likelyFirst(s.key, s.view.RealPartitions())
+	logs, bounds := make([]fetch.Log, len(partitions)), make([]watch.Bounds, len(partitions))
 	for p := range logs {
 		logs[p] = fetch.Log{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: int32(p)}
 	}
 	w.BoundsOf(ctx, logs, watch.Need{Since: time.Now(), Start: true}, func(p int, b watch.Bounds) { bounds[p] = b })
-	for window := int64(searchWindow); len(order) > 0 && len(s.found) == 0; window *= 4 {
+	for window := int64(searchWindow); len(partitions) > 0 && len(s.found) == 0; window *= 4 {
 		var unfinished []int32
-		for _, p := range order {
+		for _, p := range partitions {
 			if err := kerr.ErrorForCode(bounds[p].Code); err != nil {
 				s.err = cmp.Or(s.err, fmt.Errorf("cannot read partition %d of %s: %w", p, s.view.Topic, err))
 				continue
@@ -150,7 +153,7 @@ func (s *keySearch) run(ctx context.Context, w *watch.Watch, committed map[int32
 				unfinished = append(unfinished, p)
 			}
 		}
-		order = unfinished
+		partitions = unfinished
 	}
 }
 
@@ -173,7 +176,7 @@ func (s *keySearch) fetch(ctx context.Context, q scan.Request) (scan.Response, e
 // search looks for the key at the offsets in [from, end) of a real partition.
 func (s *keySearch) search(ctx context.Context, log fetch.Log, from, end int64) error {
 	visit := func(r split.Record) {
-		if r.Key != nil && bytes.Equal(r.Key, s.key) && r.Offset >= s.found[log.Partition].Offset {
+		if value := s.rule.Value(r.Key, r.Header); value != nil && bytes.Equal(value, s.key) && r.Offset >= s.found[log.Partition].Offset {
 			s.found[log.Partition] = KeyRecord{s.view.PartitionFor(log.Partition, r.Key, r.Offset), r.Offset, r.Timestamp}
 		}
 	}
@@ -204,11 +207,11 @@ func likelyFirst(key []byte, partitions int32) []int32 {
 		_, _ = h.Write(b)
 		return h.Sum32()
 	}
-	var order []int32
+	var all []int32
 	seen := make([]bool, partitions)
 	add := func(p int32) {
 		if !seen[p] {
-			order, seen[p] = append(order, p), true
+			all, seen[p] = append(all, p), true
 		}
 	}
 	add(kafka.JavaPartition(key, partitions))
@@ -217,5 +220,5 @@ func likelyFirst(key []byte, partitions int32) []int32 {
 	for p := range partitions {
 		add(p)
 	}
-	return order
+	return all
 }

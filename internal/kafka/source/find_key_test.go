@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
@@ -41,14 +42,14 @@ func TestKeySearchSparesKafka(t *testing.T) {
 		defer logs.Close()
 		var f KeyFinder
 		var now time.Time
-		places, err := f.Find(ctx, now, rig.source, logs, topic, []byte("stuck"), map[int32]int64{1: 5})
+		places, err := f.Find(ctx, now, rig.source, logs, topic, order.Default, []byte("stuck"), map[int32]int64{1: 5})
 		require.NoError(t, err)
 		require.EqualValues(t, 5, places[0].Offset)
 		require.EqualValues(t, 2, fetches.Swap(0), "at the log end and at the committed offset")
 
 		for _, reads := range []bool{true, false, true} {
 			now = now.Add(searchKept * 2 / 3)
-			_, err = f.Find(ctx, now, rig.source, logs, topic, []byte{}, nil)
+			_, err = f.Find(ctx, now, rig.source, logs, topic, order.Default, []byte{}, nil)
 			require.Error(t, err, "a null key is not the empty key")
 			require.Equal(t, reads, fetches.Swap(0) > 0, "a long search is repeated only after searchKept")
 		}
@@ -59,7 +60,7 @@ func TestKeySearchSparesKafka(t *testing.T) {
 		require.ErrorIs(t, spent.err, errSearchLimit)
 
 		denied.Store(true)
-		_, err = f.Find(ctx, now, rig.source, logs, topic, []byte("other"), nil)
+		_, err = f.Find(ctx, now, rig.source, logs, topic, order.Default, []byte("other"), nil)
 		require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 	})
 }

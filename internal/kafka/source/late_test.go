@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -121,13 +122,13 @@ func TestKeySearchAwaitsASlowFetch(t *testing.T) {
 		logs := watch.New(r.source)
 		defer logs.Close()
 		var f KeyFinder
-		places, err := f.Find(t.Context(), time.Now(), r.source, logs, topic, []byte("k"), nil)
+		places, err := f.Find(t.Context(), time.Now(), r.source, logs, topic, order.Default, []byte("k"), nil)
 		require.NoError(t, err)
 		require.Len(t, places, 1)
 
 		hurried, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		_, err = f.Find(hurried, time.Now(), r.source, logs, topic, []byte("k"), nil)
+		_, err = f.Find(hurried, time.Now(), r.source, logs, topic, order.Default, []byte("k"), nil)
 		require.ErrorContains(t, err, "broker 0 takes")
 		require.NoError(t, hurried.Err(), "the caller has time to respond")
 	})

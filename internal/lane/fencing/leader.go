@@ -287,7 +287,7 @@ func (svc *Service) search(ctx context.Context, gaps []mark.Gap) (empty []mark.R
 		for i, g := range gaps {
 			queries[i] = cursor.Query{
 				Log: fetch.Log{Topic: g.Place.Topic, TopicID: g.Place.ID, Partition: g.Place.Lane.Partition}, Committed: true,
-				Cursors: []fetch.Cursor{{Selector: fetch.Slots(g.Place.Lane.Range), From: max(g.From, 0)}},
+				Cursors: []fetch.Cursor{{Selector: fetch.Slots(g.Place.Lane.Range).By(g.Place.Order), From: max(g.From, 0)}},
 			}
 		}
 		var open []mark.Gap

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/codec/topicname"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // The configs of parked keys. Each must be the only one of its resource.
@@ -29,6 +30,8 @@ type Keys struct {
 	Group  string      `json:"group"`
 	Topics []string    `json:"topics,omitempty"` // that the group reads
 	Keys   []ParkedKey `json:"keys"`             // by topic, partition and slot
+	// Order is the rule that gives the group's records their slots. Absent: by key, and those without one are spread.
+	Order order.Rule `json:"order,omitzero"`
 	// ResumesAfter says that the group's consumers were last seen to begin one offset after the committed one.
 	ResumesAfter bool `json:"resumes_after,omitempty"`
 	// Spread bounds the processed records that come again if all partitions are read whole, with or without parked keys.
@@ -77,7 +80,7 @@ type ParkedKey struct {
 	RetentionSeconds *float64 `json:"retention_seconds,omitempty"`
 	RetentionNote    string   `json:"retention_note,omitempty"` // why that is absent, or the record may go sooner
 
-	// Keys are data. The daemon never sets these; the commands read them with the user's own login.
+	// Keys are data; under a rule by a header they are its values. The daemon never sets these; the commands read them with the user's own login.
 	Key      string `json:"key,omitempty"` // if it is UTF-8
 	KeyHex   string `json:"key_hex,omitempty"`
 	NullKey  bool   `json:"null_key,omitempty"`
@@ -118,7 +121,8 @@ type KeyChange struct {
 	TopicID   [16]byte `json:"topic_id,omitzero"` // of the topic that the operator has read
 	Partition int32    `json:"partition"`         // a real one
 	Slot      uint32   `json:"slot"`
-	Offset    *int64   `json:"offset,omitempty"` // Park: the record that the operator has named
+	OrderBy   string   `json:"order_by,omitempty"` // of the rule by which the slot was found; absent: key
+	Offset    *int64   `json:"offset,omitempty"`   // Park: the record that the operator has named
 	// Skip drops the slot's records below To, if it is committed at From or later.
 	From int64 `json:"from,omitempty"`
 	To   int64 `json:"to,omitempty"`
@@ -151,9 +155,10 @@ func ParseKeyChange(text string) (c KeyChange, err error) {
 
 // KeyQuery asks for the real partition behind a number that a client has printed or, without one, for those that have a key.
 type KeyQuery struct {
-	Topic  string `json:"topic"`
-	Number *int32 `json:"number,omitempty"`
-	Key    []byte `json:"key,omitempty"`
+	Topic  string     `json:"topic"`
+	Number *int32     `json:"number,omitempty"`
+	Key    []byte     `json:"key,omitempty"`
+	Order  order.Rule `json:"order,omitzero"` // under a rule by a header, Key is its value
 }
 
 // PartitionSlots is the slots from Lo to Hi, inclusive, of a real partition.

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // The names of the configs.
@@ -65,6 +66,10 @@ type Group struct {
 	// Levelling says that lanes are off, and stay until they are level. WaitsFor is then the note of a lane that is not.
 	Levelling bool   `json:"levelling,omitempty"`
 	WaitsFor  string `json:"waits_for,omitempty"`
+
+	// InForce is the rule that the lanes follow, which differs from the options during a change, and beside workers. Absent: by key, and
+	// the records without one are spread.
+	InForce order.Rule `json:"order,omitzero"`
 
 	Probe *lane.Probe `json:"probe,omitempty"` // absent: none is running
 

@@ -7,31 +7,50 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Daemons exchange runs and claims in this encoding, inside their JSON messages, and a stopped daemon leaves its runs in a file. A report
 // follows nearly every response, so it has to be cheap, and a client id need not be UTF-8.
 //
-// A list is its elements, one after another. Each begins with its reader: a byte that is 1 if the client, the topic and the topic id are
-// those of the element before, or else 0 and these; then the partition and the two bounds of the range. Numbers are varints.
+// A list is its elements, one after another. Each begins with its reader: a byte of the kinds below and its fields, then the partition and
+// the two bounds of the range. Numbers are varints.
+
+// The kinds of reader.
+const (
+	newReader     = iota // the client, the topic and the topic id follow; the order is the zero rule
+	sameReader           // these and the order are those of the element before
+	orderedReader        // as newReader, and the order follows; only groups of cluster version 2 have one
+)
 
 func appendReader(dst []byte, r, before *Reader) []byte {
-	if before != nil && r.Client == before.Client && r.Place.Topic == before.Place.Topic && r.Place.ID == before.Place.ID {
-		dst = append(dst, 1)
-	} else {
-		dst = codec.AppendString(codec.AppendString(append(dst, 0), r.Client.ID), r.Client.Host)
-		dst = append(codec.AppendString(dst, r.Place.Topic), r.Place.ID[:]...)
+	switch p := &r.Place; {
+	case before != nil && r.Client == before.Client && p.Topic == before.Place.Topic && p.ID == before.Place.ID && p.Order == before.Place.Order:
+		dst = append(dst, sameReader)
+	case p.Order == order.Rule{}:
+		dst = appendNames(append(dst, newReader), r)
+	default:
+		dst = codec.AppendString(appendNames(append(dst, orderedReader), r), p.Order.String())
 	}
 	l := &r.Place.Lane
 	return binary.AppendUvarint(binary.AppendUvarint(codec.AppendVarint(dst, int64(l.Partition)), uint64(l.Range.Lo)), uint64(l.Range.Hi))
 }
 
+func appendNames(dst []byte, r *Reader) []byte {
+	dst = codec.AppendString(codec.AppendString(dst, r.Client.ID), r.Client.Host)
+	return append(codec.AppendString(dst, r.Place.Topic), r.Place.ID[:]...)
+}
+
 // readReader replaces the reader of the element before.
 func readReader(in *codec.Reader, r *Reader) {
-	if in.Byte() == 0 {
+	kind := in.Byte()
+	if kind != sameReader {
 		r.Client = lane.Client{ID: string(in.Raw()), Host: string(in.Raw())}
 		r.Place = Place{Topic: string(in.Raw()), ID: in.ID()}
+	}
+	if kind > orderedReader || kind == orderedReader && r.Place.Order.UnmarshalText(in.Raw()) != nil {
+		in.Fail(codec.ErrRange)
 	}
 	partition := in.Int32()
 	lo, hi := in.Uvarint(), in.Uvarint()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // Place is a lane of a topic, under whichever number it is fetched.
@@ -11,6 +12,7 @@ type Place struct {
 	Topic string
 	ID    [16]byte
 	Lane  lane.Lane
+	Order order.Rule
 }
 
 // Reader is all that a fetch shows of who reads which lane.

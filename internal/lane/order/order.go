@@ -82,7 +82,8 @@ func (r Rule) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 // UnmarshalText reads [Rule.String].
 func (r *Rule) UnmarshalText(text []byte) (err error) {
 	by, spread := strings.CutPrefix(string(text), spreadPrefix)
-	if *r, err = Parse(by, spread); err == nil && r.String() != string(text) {
+	*r, err = Parse(by, spread)
+	if err == nil && r.String() != string(text) {
 		return errors.New("the order is not spelt as the daemon spells it")
 	}
 	return err
@@ -117,3 +118,14 @@ func (r Rule) Slot(value []byte, offset int64) uint32 {
 
 // Spreads reports whether the slot of a record with a [Rule.Value] depends on its offset, so that no other record waits for it.
 func (r Rule) Spreads(value []byte) bool { return r.By == None || value == nil && !r.Together }
+
+// OnlySpreads reports whether the next rule differs from this one only in that it spreads the records which lack the key or header.
+func (r Rule) OnlySpreads(next Rule) bool {
+	return r.Together && next == Rule{By: r.By, Header: r.Header}
+}
+
+// Clone returns a rule that shares no memory with a request or a record.
+func (r Rule) Clone() Rule {
+	r.Header = strings.Clone(r.Header)
+	return r
+}

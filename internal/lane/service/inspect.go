@@ -113,7 +113,7 @@ func fillAccess(t *event.TopicAccess, replies []*readers.Reply, index int) {
 func searchOf(h *event.Holding, from int64) cursor.Query {
 	return cursor.Query{
 		Log:     fetch.Log{Topic: h.Topic, TopicID: h.ID, Partition: h.Partition},
-		Cursors: []fetch.Cursor{{Selector: fetch.Slots(h.Range), From: from}},
+		Cursors: []fetch.Cursor{{Selector: fetch.Slots(h.Range).By(h.Order), From: from}},
 	}
 }
 

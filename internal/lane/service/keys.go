@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +14,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
-	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -102,9 +103,9 @@ func (svc *Service) LookUpTopic(ctx context.Context, name string) (id image.Topi
 	}
 }
 
-// LocateKey finds the partitions whose records have a key. committed has a group's offsets, by partition.
-func (svc *Service) LocateKey(ctx context.Context, topic string, key []byte, committed map[int32]int64) ([]source.KeyRecord, error) {
-	return svc.keys.Find(ctx, time.Now(), svc.cfg.Source, svc.cfg.Watch, topic, key, committed)
+// LocateKey finds the partitions whose records have a key, or under a rule by a header that value. committed has a group's offsets, by partition.
+func (svc *Service) LocateKey(ctx context.Context, topic string, rule order.Rule, key []byte, committed map[int32]int64) ([]source.KeyRecord, error) {
+	return svc.keys.Find(ctx, time.Now(), svc.cfg.Source, svc.cfg.Watch, topic, rule, key, committed)
 }
 
 // searchKey also looks at the committed offset of the key's own slot, which other parked keys may be far behind.
@@ -114,12 +115,12 @@ func (svc *Service) searchKey(ctx context.Context, group string, q *laneconfig.K
 	svc.node.Loop().ReadImage(func(st *image.State) {
 		im := st.Group(group)
 		for partition := int32(0); im != nil && partition < partitions; partition++ {
-			if offset, ok := slotOffset(im, q.Topic, id, partition, keyrange.Slot(key, 0)); ok {
+			if offset, ok := slotOffset(im, q.Topic, id, partition, q.Order.Slot(key, 0)); ok {
 				committed[partition] = offset
 			}
 		}
 	})
-	found, err := svc.LocateKey(ctx, q.Topic, key, committed)
+	found, err := svc.LocateKey(ctx, q.Topic, q.Order, key, committed)
 	if err != nil {
 		return nil, refuseKeys(image.InvalidConfig, "the key was not found in %s: %v", q.Topic, err)
 	}
@@ -141,6 +142,9 @@ func (svc *Service) ChangeKey(ctx context.Context, group, user string, c lanecon
 func (svc *Service) serveKeyChange(ctx context.Context, req keyRequest) (r keyResponse, err error) {
 	if req.Change == nil {
 		return r, admin.ErrMalformed
+	}
+	if req.Change.Op == laneconfig.Park || req.Change.Op == laneconfig.Skip { // a command of v0.5.0 knows no other rule
+		req.Change.OrderBy = cmp.Or(req.Change.OrderBy, order.Default.OrderBy())
 	}
 	err = svc.storeKeyChange(ctx, req.Change.Group, req.Change.User, req.Change.KeyChange)
 	r.Refusal, _ = errors.AsType[*laneconfig.KeyError](err)
@@ -165,7 +169,7 @@ func (svc *Service) storeKeyChange(ctx context.Context, group, user string, c la
 	}
 	change := event.ChangePark{
 		Op: parkOps[c.Op], Group: group, Topic: c.Topic, ID: c.TopicID, Partition: c.Partition, Slot: c.Slot, Offset: -1, From: c.From, To: c.To, User: user,
-		For: time.Duration(c.Millis) * time.Millisecond,
+		OrderBy: c.OrderBy, For: time.Duration(c.Millis) * time.Millisecond,
 	}
 	if c.Offset != nil {
 		change.Offset = *c.Offset

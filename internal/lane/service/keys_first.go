@@ -23,6 +23,7 @@ func firstWaiting(ctx context.Context, loop *coordinator.Loop, records *cache.Ca
 	loop.ReadImage(func(st *image.State) {
 		log.TopicID = st.PresentID(c.Topic, c.ID)
 		if im := st.Group(c.Group); im != nil {
+			cursor.Order = im.Order
 			cursor.From, committed = slotOffset(im, c.Topic, log.TopicID, c.Partition, c.Slot)
 		}
 	})

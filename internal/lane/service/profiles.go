@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
 	"github.com/coordinatord/coordinatord/internal/ops/lag"
@@ -25,7 +24,7 @@ const (
 // profiles has the profiles of the logs with a backlog, for all groups. They are made in the background: no lookup waits for a sample.
 type profiles struct {
 	mu      sync.Mutex
-	known   map[fetch.Log]datedProfile
+	known   map[lag.Profiled]datedProfile
 	running bool
 }
 
@@ -38,14 +37,14 @@ type datedProfile struct {
 func (ps *profiles) fill(meter *lag.Meter, results []event.Backlog) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	maps.DeleteFunc(ps.known, func(_ fetch.Log, p datedProfile) bool { return time.Since(p.at) > profileKept })
-	due := make(map[fetch.Log]int64)
+	maps.DeleteFunc(ps.known, func(_ lag.Profiled, p datedProfile) bool { return time.Since(p.at) > profileKept })
+	due := make(map[lag.Profiled]int64)
 	for i := range results {
 		b := &results[i]
 		if !b.WantsProfile || b.Code != 0 {
 			continue
 		}
-		log, from := logOfGroup(&b.GroupPartition), max(0, min(b.ProfileFrom, b.Limit-profileOffsets))
+		log, from := lag.Profiled{Log: logOfGroup(&b.GroupPartition), Order: b.Order}, max(0, min(b.ProfileFrom, b.Limit-profileOffsets))
 		b.Profile = ps.known[log].Profile
 		if other, listed := due[log]; listed {
 			due[log] = min(from, other)
@@ -59,14 +58,14 @@ func (ps *profiles) fill(meter *lag.Meter, results []event.Backlog) {
 	}
 }
 
-func (ps *profiles) renew(meter *lag.Meter, due map[fetch.Log]int64) {
+func (ps *profiles) renew(meter *lag.Meter, due map[lag.Profiled]int64) {
 	ctx, cancel := context.WithTimeout(context.Background(), profileKept)
 	defer cancel()
 	found := meter.Profiles(ctx, due)
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.known == nil {
-		ps.known = make(map[fetch.Log]datedProfile)
+		ps.known = make(map[lag.Profiled]datedProfile)
 	}
 	for log := range due {
 		ps.known[log] = datedProfile{found[log], time.Now()}

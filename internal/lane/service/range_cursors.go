@@ -83,7 +83,7 @@ func queryOf(b *event.Backlog, committed bool) cursor.Query {
 		Cursors: make([]fetch.Cursor, len(b.Ranges)), List: b.List,
 	}
 	for i := range b.Ranges {
-		q.Cursors[i] = fetch.Cursor{Selector: fetch.Slots(b.Ranges[i].Range), From: b.Ranges[i].From}
+		q.Cursors[i] = fetch.Cursor{Selector: fetch.Slots(b.Ranges[i].Range).By(b.Order), From: b.Ranges[i].From}
 	}
 	for i := range b.Ranges {
 		if b.Ranges[i].WantsAgeAfter {

@@ -87,7 +87,8 @@ type Key struct {
 	Group       string `json:"group"`
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`
-	PartitionBy string `json:"partition_by"` // "given"; "murmur2": as the Java client's default partitioner; "records": found elsewhere
+	PartitionBy string `json:"partition_by"`     // "given"; "murmur2": as the Java client's default partitioner; "records": found elsewhere
+	Header      string `json:"header,omitempty"` // the group orders by this header, so the key was taken for its value
 	Slot        uint32 `json:"slot"`
 	SlotHex     string `json:"slot_hex"`
 	// Range is the range that contains the slot. In a classic group it is the whole partition.

@@ -77,6 +77,12 @@ func (s *measurement) setBounds(w *logWork, b *watch.Bounds) {
 		l.generation = b.Generation
 		l.samples, l.searches = nil, nil
 	}
+	for _, parts := range w.groups {
+		for _, p := range parts {
+			l.sampleBy(p.Order)
+		}
+	}
+	w.headerRules = l.headerRules
 	end := b.High
 	if w.generation == b.Generation { // records that came after the first response are no backlog
 		end = min(end, w.end)

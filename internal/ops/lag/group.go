@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/internal/ops/lag/stall"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -19,8 +20,9 @@ type Group struct {
 	stall.Turnover
 	Name    string
 	Members int
-	Active  time.Time // its last commit or change of state
-	Topics  []Topic   // by name
+	Active  time.Time  // its last commit or change of state
+	Topics  []Topic    // by name
+	Order   order.Rule // of its steps, cuts and parks
 	Readers progress.Readers
 	MaxRate int32      // in records a second; 0: the group is not limited
 	App     *scale.App // nil: the group is not that of an application that is scaled in place
@@ -54,7 +56,7 @@ type Step struct {
 
 // GroupOf copies a group's progress from its replicated state. lanesOn says that the next member of an empty group would resume its lanes.
 func GroupOf(im *image.Group, lanesOn bool) Group {
-	g := Group{Name: im.Name, Members: len(im.Members)}
+	g := Group{Name: im.Name, Members: len(im.Members), Order: im.Order}
 	for i := range im.Members {
 		// Static members, and Kafka Streams with the classic protocol, stop without leaving.
 		if m := &im.Members[i]; m.InstanceID != nil || im.Protocol == consumerproto.StreamsAssignor {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 const (
@@ -21,6 +23,8 @@ type logState struct {
 	compacted  bool      // it may be
 	samples    []*sample // ascending and disjoint
 	searches   map[searchKey]*search
+	// headerRules are the rules by a header that a group has had. Each sample has their slots. The list is only replaced.
+	headerRules []order.Rule
 
 	bytesPerOffset float64 // in the last response; 0: there was none
 	lastRead, used time.Time
@@ -94,6 +98,13 @@ func (l *logState) findOldest(key searchKey, fresh *sample, now time.Time) searc
 	return *f
 }
 
+// sampleBy makes sure that all samples have the slots of a rule. They keep no headers, so those before a rule's first use are dropped.
+func (l *logState) sampleBy(rule order.Rule) {
+	if rule.By == order.Header && !slices.Contains(l.headerRules, rule) {
+		l.headerRules, l.samples = append(slices.Clip(l.headerRules), rule), nil
+	}
+}
+
 // store keeps up to limit records of a sample, from its first offset that no current sample has.
 func (l *logState) store(s *sample, limit int) {
 	l.samples = slices.DeleteFunc(l.samples, func(old *sample) bool {
@@ -120,6 +131,9 @@ func (l *logState) store(s *sample, limit int) {
 		before := l.samples[i-1]
 		before.next = s.next
 		before.records = slices.Concat(before.records, s.records)
+		for rule, slots := range s.byHeader {
+			before.byHeader[rule] = slices.Concat(before.byHeader[rule], slots)
+		}
 		before.sorted = nil
 		before.used = s.used
 		before.hasAborted = before.hasAborted || s.hasAborted

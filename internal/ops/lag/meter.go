@@ -17,7 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/readers"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
-	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -97,15 +97,16 @@ type measurement struct {
 type logWork struct {
 	fetch.Log
 	bounds
-	epoch      int32 // of the leader
-	generation uint64
-	clock      logClock
-	err        error     // why the bounds are unknown
-	groups     [][]*part // the parts of each group
-	last       *GroupLag // whose parts are the last of groups
-	state      *logState
-	wanted     []wanted
-	unreadable error // why the daemon does not get its records, or gets them late
+	epoch       int32 // of the leader
+	generation  uint64
+	clock       logClock
+	err         error     // why the bounds are unknown
+	groups      [][]*part // the parts of each group
+	last        *GroupLag // whose parts are the last of groups
+	state       *logState
+	headerRules []order.Rule // of state, when the bounds were found
+	wanted      []wanted
+	unreadable  error // why the daemon does not get its records, or gets them late
 }
 
 func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupLag {
@@ -120,7 +121,7 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 		g.turnover = groups[i].Turnover
 		g.readers, g.maxRate = groups[i].Readers, groups[i].MaxRate
 		for j := range groups[i].Topics {
-			if t := s.addTopic(g, groups[i].App, &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
+			if t := s.addTopic(g, &groups[i], &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
 				g.Topics = append(g.Topics, t)
 			}
 		}
@@ -217,14 +218,14 @@ func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[st
 }
 
 // addTopic divides a group's topic into parts, and adds them to their logs.
-func (s *measurement) addTopic(g *GroupLag, app *scale.App, t *Topic, metadataErr error) TopicLag {
+func (s *measurement) addTopic(g *GroupLag, of *Group, t *Topic, metadataErr error) TopicLag {
 	out := TopicLag{Name: t.Name, subscribed: t.Whole}
 	for _, k := range t.parked {
 		out.Parked = append(out.Parked, ParkedLag{Parked: k, Err: errUnmeasured, First: -1})
 	}
 	id, partitions, ok := s.Directory.LookupName(t.Name)
 	v := s.Directory.Views().Named(t.Name)
-	switch scaled := app.View(t.Name); {
+	switch scaled := of.App.View(t.Name); {
 	case scaled != nil && ok && scaled.ID == id:
 		v, partitions = scaled, scaled.Size()
 	case v != nil:
@@ -243,6 +244,10 @@ func (s *measurement) addTopic(g *GroupLag, app *scale.App, t *Topic, metadataEr
 		return out
 	}
 	out.ID = id
+	var rule order.Rule
+	if v == nil {
+		rule = of.Order
+	}
 	steps := t.stepsByPartition(id, partitions)
 	for _, partition := range slices.Sorted(maps.Keys(steps)) {
 		b := fetch.Bucket{Topic: t.Name, TopicID: id, Partition: partition}
@@ -255,7 +260,7 @@ func (s *measurement) addTopic(g *GroupLag, app *scale.App, t *Topic, metadataEr
 		}
 		p := PartitionLag{Partition: partition, Unread: steps[partition] == nil && !t.Whole}
 		if !p.Unread || v != nil {
-			p.parts = partsOf(steps[partition], t.cuts[partition], b.Selector())
+			p.parts = partsOf(steps[partition], t.cuts[partition], b.Selector().By(rule))
 		}
 		for i := range p.parts {
 			p.parts[i].parked = t.isParked(partition, p.parts[i].Slots)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -16,8 +15,8 @@ func TestAProfileShowsWhereTheRecordsOfAKeyAre(t *testing.T) {
 			m := newModel()
 			m.write(int(n), 100, evenKeys)
 			m.write(int(n), 100, oneKey)
-			log, slot := fetch.Log{Topic: topicName, TopicID: topicID}, keyrange.Slot(oneKey(0), 0)
-			p := m.meter(t).Profiles(t.Context(), map[fetch.Log]int64{log: 0})[log]
+			log, slot := Profiled{Topic: topicName, TopicID: topicID}, keyrange.Slot(oneKey(0), 0)
+			p := m.meter(t).Profiles(t.Context(), map[Profiled]int64{log: 0})[log]
 			key := keyrange.Range{Lo: slot, Hi: slot}
 			require.InEpsilon(t, 2*n, p.Count(keyrange.Whole(), 0, 2*n), 0.01)
 			require.InEpsilon(t, n, p.Count(key, 0, 2*n), 0.15)

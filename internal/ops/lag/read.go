@@ -80,7 +80,7 @@ func (s *measurement) read(ctx context.Context, logs []*logWork) {
 		for i := range wave {
 			r := &wave[i]
 			if r.await(ctx) {
-				s.store(r, decode(&batches, &r.response, r.offset, s.now))
+				s.store(r, decode(&batches, &r.response, r.offset, r.headerRules, s.now))
 			} else {
 				s.leave(r)
 			}
@@ -133,7 +133,7 @@ func (s *measurement) leave(r *logRead) {
 		<-r.done
 		s.decodingLate.Lock()
 		defer s.decodingLate.Unlock()
-		s.store(r, decode(new(split.Splitter), &r.response, r.offset, s.now))
+		s.store(r, decode(new(split.Splitter), &r.response, r.offset, r.headerRules, s.now))
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		count(-1)
@@ -228,6 +228,7 @@ func (s *measurement) store(r *logRead, fresh *sample) {
 		s.deniedUntil[r.Topic] = now.Add(longBackoff)
 	case r.response.Code != 0 || r.response.Epoch != r.epoch || r.generation != l.generation || size == 0:
 		l.retryAt = now.Add(shortBackoff)
+	case len(r.headerRules) != len(l.headerRules): // another measurement has added a rule meanwhile
 	case fresh.next == fresh.first:
 		l.retryAt = now.Add(longBackoff)
 	default:

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -29,7 +30,7 @@ func (f filter) share() float64 {
 	return (float64(f.Slots.Hi-f.Slots.Lo) + 1) / (math.MaxUint32 + 1) / float64(max(1, f.Rule.Factor))
 }
 
-func (f filter) allKeys() bool { return f.Selector == fetch.Slots(keyrange.Whole()) }
+func (f filter) allKeys() bool { return f.Selector == fetch.Slots(keyrange.Whole()).By(f.Order) }
 
 // An entry is a record's bucket, slot and index in its sample, in this order of significance.
 const (
@@ -44,9 +45,9 @@ func entry(bucket int32, slot uint32, index int) uint64 {
 // record is a record without its key and value.
 type record struct {
 	offset    int64
-	timestamp int64 // Unix milliseconds; negative: none
-	slot      uint32
-	keyHash   int32 // see [fetch.KeyHash]
+	timestamp int64  // Unix milliseconds; negative: none
+	slot      uint32 // under the zero rule of order
+	keyHash   int32  // see [fetch.KeyHash]
 	aborted   bool
 }
 
@@ -54,27 +55,32 @@ type record struct {
 type sample struct {
 	first, next int64
 	records     []record
+	byHeader    map[order.Rule][]uint32 // the slots of the records under each of [logState.headerRules]
 	read, used  time.Time
-	hasAborted  bool               // false: no record is aborted
-	sorted      map[order][]uint64 // an entry for each record that counts
+	hasAborted  bool                 // false: no record is aborted
+	sorted      map[sorting][]uint64 // an entry for each record that counts
 }
 
-// order is the part of a filter that decides on the entries of a sample.
-type order struct {
+// sorting is the part of a filter that decides on the entries of a sample.
+type sorting struct {
+	order       order.Rule
 	rule        fetch.Rule
 	withAborted bool
 }
 
 // decode returns the records of a read_committed response from an offset on, also the aborted ones, so that groups of both isolation
 // levels share a read. The sample is empty if the first batch cannot be decoded.
-func decode(batches *split.Splitter, resp *cache.FetchResponse, offset int64, now time.Time) *sample {
-	s := &sample{first: offset, next: offset, read: now, used: now}
+func decode(batches *split.Splitter, resp *cache.FetchResponse, offset int64, headerRules []order.Rule, now time.Time) *sample {
+	s := &sample{first: offset, next: offset, read: now, used: now, byHeader: make(map[order.Rule][]uint32)}
 	batches.Begin(split.Input{Records: resp.Records, Aborted: resp.Aborted, KeepAborted: true, LogStart: offset, MaxBatch: maxBatchBytes})
 	defer batches.Begin(split.Input{})
 	for len(s.records) < maxDecodedRecords {
 		chunk, err := batches.Next()
 		batches.EachRecord(func(r split.Record) {
 			s.records = append(s.records, record{r.Offset, r.Timestamp, keyrange.Slot(r.Key, r.Offset), fetch.KeyHash(r.Key), r.Aborted})
+			for _, rule := range headerRules {
+				s.byHeader[rule] = append(s.byHeader[rule], r.Slot(rule))
+			}
 		})
 		s.next = max(s.next, chunk.Next)
 		s.hasAborted = s.hasAborted || chunk.Aborted >= 0
@@ -83,6 +89,18 @@ func decode(batches *split.Splitter, resp *cache.FetchResponse, offset int64, no
 		}
 	}
 	return s
+}
+
+// slot returns the slot of the record at an index, under a rule.
+func (s *sample) slot(i int, rule order.Rule) uint32 {
+	switch r := &s.records[i]; {
+	case rule.By == order.Header:
+		return s.byHeader[rule][i]
+	case rule.By == order.None || r.keyHash < 0:
+		return rule.Slot(nil, r.offset)
+	default:
+		return r.slot
+	}
 }
 
 // allPass reports whether a filter is known to have all records.
@@ -95,7 +113,7 @@ func (s *sample) search(offset int64) int {
 
 // selected returns the entries of sorted that a filter has.
 func (s *sample) selected(sel filter) []uint64 {
-	key := order{sel.Rule, sel.uncommitted && s.hasAborted}
+	key := sorting{sel.Order, sel.Rule, sel.uncommitted && s.hasAborted}
 	entries, ok := s.sorted[key]
 	if !ok {
 		entries = make([]uint64, 0, len(s.records))
@@ -107,11 +125,11 @@ func (s *sample) selected(sel filter) []uint64 {
 			if sel.Rule.Factor > 0 {
 				bucket = sel.Rule.BucketOfHash(r.keyHash, r.offset)
 			}
-			entries = append(entries, entry(bucket, r.slot, i))
+			entries = append(entries, entry(bucket, s.slot(i, sel.Order), i))
 		}
 		slices.Sort(entries)
 		if s.sorted == nil {
-			s.sorted = make(map[order][]uint64)
+			s.sorted = make(map[sorting][]uint64)
 		}
 		s.sorted[key] = entries
 	}
@@ -169,5 +187,8 @@ func (s *sample) clip(first, next int64, limit int) {
 	s.first = first
 	s.next = next
 	s.records = slices.Clone(s.records[lo:max(lo, hi)])
+	for rule, slots := range s.byHeader {
+		s.byHeader[rule] = slices.Clone(slots[lo:max(lo, hi)])
+	}
 	s.sorted = nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	laneservice "github.com/coordinatord/coordinatord/internal/lane/service"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -27,13 +28,27 @@ func (rep *Reporter) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, 
 	case !ok:
 		return httpapi.Key{}, fmt.Errorf("%w group %s", httpapi.ErrNotFound, q.Group)
 	}
+	rule := orderOf(&d)
+	if rule.By == order.None {
+		return httpapi.Key{}, fmt.Errorf("%w owner of a key: group %s has --order-by none, so each key's records go to all its members", httpapi.ErrNotFound, q.Group)
+	}
 	began := time.Now()
 	id, partitions, err := rep.parts.Lanes.LookUpTopic(ctx, q.Topic)
 	if err != nil {
 		return httpapi.Key{}, err
 	}
-	k := httpapi.Key{Group: q.Group, Topic: q.Topic, Partition: q.Partition, PartitionBy: "given", Frontier: -1, Shared: d.Shared != nil}
-	if q.Partition < 0 {
+	k := httpapi.Key{Group: q.Group, Topic: q.Topic, Partition: q.Partition, PartitionBy: "given", Frontier: -1, Shared: d.Shared != nil, Header: rule.Header}
+	switch {
+	case q.Partition >= 0:
+	case rule.By == order.Header: // no partitioner knows the header
+		k.Partition, k.PartitionBy = 0, "records"
+		if partitions > 1 {
+			rep.findPartition(ctx, &k, q.Key, &d)
+		}
+		if k.NotFound != "" {
+			return httpapi.Key{}, fmt.Errorf("%w record with that value of the header %s (%s); name its partition", httpapi.ErrNotFound, rule.Header, k.NotFound)
+		}
+	default:
 		k.Partition, k.PartitionBy = kafka.JavaPartition(q.Key, partitions), "murmur2"
 		if v := rep.cfg.Directory().Views().Named(q.Topic); v != nil {
 			k.Partition = v.PartitionFor(kafka.JavaPartition(q.Key, v.RealPartitions()), q.Key, 0)
@@ -45,7 +60,7 @@ func (rep *Reporter) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, 
 	if k.Partition >= partitions {
 		return httpapi.Key{}, fmt.Errorf("%w partition %d of topic %s, which has %d", httpapi.ErrNotFound, k.Partition, q.Topic, partitions)
 	}
-	k.Slot = keyrange.Slot(q.Key, 0)
+	k.Slot = rule.Slot(q.Key, 0)
 	k.SlotHex = fmt.Sprintf("%08x", k.Slot)
 	if d.Shared != nil {
 		findSlot(&k, d.Shared, id)
@@ -60,6 +75,14 @@ func (rep *Reporter) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, 
 	return k, nil
 }
 
+// orderOf returns the rule by which the slots of a described group are meant.
+func orderOf(d *coordinator.Description) (rule order.Rule) {
+	if d.Lanes != nil {
+		rule = d.Lanes.Order
+	}
+	return rule
+}
+
 // findPartition replaces the guess in k by the partition in which records have the key. Only topics that the group reads are searched:
 // ACLs do not apply to HTTP, which must not reveal the keys of other topics.
 func (rep *Reporter) findPartition(ctx context.Context, k *httpapi.Key, key []byte, d *coordinator.Description) {
@@ -68,7 +91,7 @@ func (rep *Reporter) findPartition(ctx context.Context, k *httpapi.Key, key []by
 		k.NotFound = "the group does not read the topic"
 		return
 	}
-	places, err := rep.parts.Lanes.LocateKey(ctx, k.Topic, key, committed)
+	places, err := rep.parts.Lanes.LocateKey(ctx, k.Topic, orderOf(d), key, committed)
 	if err != nil {
 		k.NotFound = err.Error()
 		return

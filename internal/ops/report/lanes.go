@@ -68,7 +68,7 @@ func lanesJSON(d *event.LaneDescription) *laneconfig.Group {
 		Group: d.Group, Mode: d.Mode.String(), BySetting: d.BySetting, Members: d.Members, Split: d.Split, Lanes: d.Lanes,
 		UsefulConsumers: d.Useful, UsefulReason: d.UsefulWhy, Rate: d.Rate,
 		Repeated: d.Repeated, Notes: d.Notes, Options: d.Options, NoMergeByDefault: d.NoMergeByDefault, Probe: d.Probe,
-		Spread: d.Spread, Levelling: d.Levelling, WaitsFor: d.WaitsFor,
+		Spread: d.Spread, Levelling: d.Levelling, WaitsFor: d.WaitsFor, InForce: d.Order,
 	}
 	for _, f := range d.Findings {
 		g.Findings = append(g.Findings, laneconfig.Finding{Kind: f.Kind, Cause: f.Cause, Topic: f.Topic, Member: f.Member, Text: f.Text})

@@ -25,7 +25,7 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 	case !ok || rep.parts.Homes.StoredRoute(group).Kafka:
 		return laneconfig.Keys{}, fmt.Errorf("%w group %s on the daemon", httpapi.ErrNotFound, group)
 	}
-	list := laneconfig.Keys{Group: group, Topics: topicsOf(&d), Keys: []laneconfig.ParkedKey{}, ParksLeft: make(map[string]int)}
+	list := laneconfig.Keys{Group: group, Topics: topicsOf(&d), Keys: []laneconfig.ParkedKey{}, Order: orderOf(&d), ParksLeft: make(map[string]int)}
 	rep.node.Loop().ReadImage(func(st *image.State) {
 		im := st.Group(group)
 		list.Spread, list.Uneven = im.Spread(), unevenPartitions(st, im)

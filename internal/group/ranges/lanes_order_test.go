@@ -1,0 +1,184 @@
+package ranges_test
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
+	"github.com/coordinatord/coordinatord/internal/group"
+	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// The simulation of lanes gives the keys other slots under each rule. Here they keep theirs.
+
+var noOrder = order.Rule{By: order.None}
+
+func (w *laneWorld) setOrder(o lane.Options) event.SetLanesResult {
+	req := w.Request("lanes")
+	w.do(event.SetLanes{Req: req, Group: w.group, Options: &o, Keep: lane.FieldMode})
+	return w.replies[req].(event.SetLanesResult)
+}
+
+func (w *laneWorld) order() order.Rule { return w.Leader.Image().Group(w.group).Order }
+
+func TestTheOrderChangesThroughWholePartitionsWithoutARepeat(t *testing.T) {
+	w := newLaneWorld(t)
+	w.slowKey = 7
+	w.add(3)
+	w.run(30 * time.Second)
+	require.Equal(t, order.Default, w.order())
+	require.NotZero(t, w.Leader.Image().Group(w.group).LaneSpread())
+	before := w.heldLanes()
+
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
+	require.Equal(t, order.Default, w.describe().Lanes.Order)
+	require.Equal(t, lane.On, w.describe().Lanes.Mode)
+	require.Contains(t, w.notes(), "the order changes once")
+	w.run(time.Minute)
+	require.Equal(t, noOrder, w.order())
+	require.Equal(t, 3, w.working())
+	for number := range w.heldLanes() {
+		require.NotContains(t, before, number)
+		require.Equal(t, noOrder, w.table().OrderOf(number))
+	}
+	require.Zero(t, w.finish())
+}
+
+// A bad record keeps the lanes from becoming level, so its key must be parked first.
+func TestAParkedKeyPostponesAChangeOfTheOrder(t *testing.T) {
+	w := splitWorld(t, 3)
+	w.slowKey = badKey
+	w.run(20 * time.Second)
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
+	w.park(badKey)
+	w.run(time.Minute)
+	require.Equal(t, order.Default, w.order())
+	require.Equal(t, 3, w.working())
+	require.Contains(t, w.notes(), "the lanes keep their former order, key: the group has parked keys")
+
+	w.slowKey = -1
+	w.retry(badKey)
+	w.run(2 * time.Minute)
+	require.Equal(t, noOrder, w.order())
+	require.Zero(t, w.finish())
+}
+
+func TestANumberOfAFormerOrderCommitsNothing(t *testing.T) {
+	w := splitWorld(t, 2)
+	former := w.heldLanes()
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
+	w.run(time.Minute)
+	w.slowKey = 7
+	w.run(20 * time.Second)
+	require.Subset(t, slices.Collect(maps.Values(w.heldLanes())), slices.Collect(maps.Values(former)), "the same ranges")
+
+	low, end := w.committed(0), int64(len(w.keys))
+	require.Less(t, low, end)
+	for _, c := range w.consumers {
+		for number := range former {
+			c.commitOffsets(map[int32]int64{number: end})
+			require.Equal(t, low, w.committed(number))
+		}
+	}
+	require.Zero(t, w.finish())
+}
+
+func TestALookupOfAFormerOrderAdvancesNothing(t *testing.T) {
+	w := splitWorld(t, 2)
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
+	w.run(time.Minute)
+	w.search = func(b *event.Backlog) { // by the former rule, no lane has a record
+		w.findBacklog(b)
+		b.Order = order.Default
+		for i := range b.Ranges {
+			b.Ranges[i].Next, b.Ranges[i].Pending = keyrange.Position{Offset: int64(len(w.keys)), LeaderEpoch: -1}, false
+		}
+	}
+	w.slowKey = 7
+	w.run(20 * time.Second)
+	require.LessOrEqual(t, w.committed(0), int64(slices.Index(w.processed, 0)))
+}
+
+func TestAChangeOfTheOrderThatWouldDoHarmIsRefused(t *testing.T) {
+	for reason, prepare := range map[string]func(w *laneWorld){
+		"parked keys": func(w *laneWorld) { w.park(badKey) },
+		"--no-merge":  func(w *laneWorld) { w.setMode(lane.NoMerge) },
+		"has workers": func(w *laneWorld) { w.worker("a").rejoin() },
+	} {
+		w := splitWorld(t, 2)
+		prepare(w)
+		refusal := w.setOrder(lane.Options{OrderBy: "header:invoice"})
+		require.Equal(t, image.InvalidConfig, refusal.Code)
+		require.Contains(t, refusal.Message, reason)
+		require.Empty(t, w.Leader.Image().LaneSwitch(w.group).OrderBy)
+	}
+}
+
+func TestAWorkerGetsRangesOnlyOnceTheLanesSpreadRecordsWithoutAKey(t *testing.T) {
+	w := splitWorld(t, 3)
+	worker := w.worker("a")
+	worker.rejoin()
+	holds := func() bool {
+		return slices.ContainsFunc(w.describe().Shared.Partitions[0].Ranges, func(r event.DescribedRange) bool { return r.Worker == "a" })
+	}
+	require.Contains(t, w.notes(), "the workers get no records until")
+	for second := 0; !holds(); second++ {
+		require.Less(t, second, 60)
+		w.run(time.Second)
+		if worker.beat() != 0 {
+			worker.rejoin()
+		}
+	}
+	require.Zero(t, w.order())
+	require.Zero(t, w.noticed(event.LanesRepeat))
+}
+
+func TestAWorkerIsRefusedBesideAnotherOrder(t *testing.T) {
+	w := splitWorld(t, 2)
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
+	worker := w.worker("a")
+	require.Equal(t, image.InconsistentGroupProtocol, worker.send(worker.joinEvent()).Code)
+}
+
+func TestLanesFromBeforeTheUpgradeKeepTheirOrder(t *testing.T) {
+	for _, bySetting := range []bool{false, true} {
+		reached := version.V1
+		w := newLaneWorld(t, func(c *group.Config) {
+			c.ClusterVersion = func() version.Version { return reached }
+			c.Lanes.Groups = func(string) bool { return bySetting }
+		})
+		if bySetting {
+			w.setMode(lane.Default)
+		}
+		require.Equal(t, lane.OptionTooEarly, w.setOrder(lane.Options{OrderBy: "none"}).Message)
+		w.add(3)
+		w.run(time.Minute)
+		before := w.heldLanes()
+		require.NotEmpty(t, before)
+		reached = version.V2
+		w.run(time.Minute)
+		require.Zero(t, w.order())
+		require.Equal(t, before, w.heldLanes())
+	}
+}
+
+func TestAParkInAStoppedGroupIsMeantByItsNextOrder(t *testing.T) {
+	w := newLaneWorld(t)
+	w.add(1)
+	w.run(10 * time.Second)
+	w.keep(0)
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "header:invoice"}))
+	park := event.ChangePark{Op: image.OpPark, Slot: slotOf(badKey), OrderBy: "key"}
+	require.Contains(t, w.changePark(park).Message, "--order-by header:invoice")
+	park.OrderBy = "header:invoice"
+	require.Zero(t, w.changePark(park))
+	require.Equal(t, "header:invoice", w.order().String())
+}
