@@ -96,7 +96,7 @@ func disabledText(g *laneconfig.Group) string {
 	}
 	text := fmt.Sprintf("Lanes are off for %s, and %s.\n%s\n%s\n", printable(g.Group), state, repeats, uncommittedRepeats)
 	if g.MaxRate > 0 {
-		text += "With them " + rateText(g.MaxRate) + " has ended: the consumers get records as fast as they take them.\n"
+		text += "With the lanes, " + rateText(g.MaxRate) + " has ended: the consumers get records as fast as they take them.\n"
 	}
 	if !g.IsZero() {
 		text += prefixed("options for the next lanes enable: ", optionWords(g.Options)) + "\n"

@@ -47,7 +47,7 @@ func TestWhatOperatorsSeeOfARateLimit(t *testing.T) {
 	member.Close()
 	d.awaitEmpty("g")
 	d.says(exitOK, "groups export --group g --to "+upstreamOf(d), `group g: the limit of 20 records a second does not hold on Kafka`)
-	d.says(exitOK, "lanes disable g", `^With them the limit of 20 records a second has ended`)
+	d.says(exitOK, "lanes disable g", `^With the lanes, the limit of 20 records a second has ended`)
 	require.NotContains(t, d.run("groups", "describe", "g").stdout, "limit of")
 }
 

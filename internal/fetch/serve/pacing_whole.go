@@ -169,7 +169,8 @@ func (f *cachedFetch) wholesFailed() bool {
 		p, c := &f.parts[i], &f.cached[i]
 		switch {
 		case c.lane == nil || !c.lane.Whole || c.preferredReplica >= 0:
-		case f.limit.bucket != nil && p.Code != 0: // the next fetch tries the cache again, since the broker's batches may be large
+		case f.limit.bucket != nil && (p.Code != 0 || p.High >= 0 && p.Offset > p.High):
+			// Only the broker says that an offset is beyond the end. The next fetch tries the cache again: the broker's batches may be large.
 			f.limit.bypasses = true
 			return true
 		case f.limit.bucket == nil && (p.Code != 0 || f.fromCache.Size() == 0 && p.CaughtUp()):

@@ -48,6 +48,8 @@ type limitedConn struct {
 	limits []lane.RateLimit // of the present fetch's client
 	claims map[turnKey]claim
 	group  string // as whose member it has last fetched; "": none that is limited
+	// foreign has a number of the last fetch that is not the group's, if there was one. Later requests of a session need not name it.
+	foreign *turnKey
 
 	reader   rate.Reader
 	queues   map[rate.Place]*rate.Queue
@@ -86,7 +88,14 @@ func (c *Conn) namesLimited(clientID string, req *kmsg.FetchRequest) bool {
 	if c.session != nil && session.Incremental(req) && c.limited.group != "" {
 		return true
 	}
+	earlier := c.limited.foreign
+	forgets := func(t kmsg.FetchRequestForgottenTopic) bool {
+		return session.TopicOf(t.Topic, t.TopicID) == earlier.topic && slices.Contains(t.Partitions, earlier.number)
+	}
 	return c.limitedGroup(clientID, func(yield func(turnKey) bool) {
+		if earlier != nil && session.Incremental(req) && !slices.ContainsFunc(req.ForgottenTopics, forgets) && !yield(*earlier) {
+			return
+		}
 		for _, t := range req.Topics {
 			for i := range t.Partitions {
 				if !yield(turnKey{session.TopicOf(t.Topic, t.TopicID), t.Partitions[i].Partition}) {
@@ -100,13 +109,14 @@ func (c *Conn) namesLimited(clientID string, req *kmsg.FetchRequest) bool {
 // limitedGroup returns the limited group whose member fetches some numbers, or "".
 func (c *Conn) limitedGroup(clientID string, numbers iter.Seq[turnKey]) string {
 	l, now := &c.limited, time.Now()
-	if l.limits == nil && l.group == "" {
+	if l.limits == nil && l.group == "" || c.filter != nil { // a filter is a worker's, and a limited group has none
 		return ""
 	}
 	if l.claims == nil || len(l.claims) > maxTurns {
 		l.claims = make(map[turnKey]claim)
 	}
-	asked, sure, foreign := false, false, false
+	asked, sure := false, false
+	l.foreign = nil
 	for key := range numbers {
 		topic := c.nameOf(key.topic.Value())
 		holds := func(limit lane.RateLimit) bool { return limit.Holds(topic, key.number) }
@@ -128,9 +138,11 @@ func (c *Conn) limitedGroup(clientID string, numbers iter.Seq[turnKey]) string {
 		default:
 			l.claims[key] = claim{foreign: true}
 		}
-		foreign = foreign || l.claims[key].foreign
+		if l.foreign == nil && l.claims[key].foreign {
+			l.foreign = new(key)
+		}
 	}
-	if foreign {
+	if l.foreign != nil {
 		l.group = ""
 	} else if l.limits != nil {
 		l.group = c.bestFitting(numbers)
