@@ -214,7 +214,7 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	if to = max(h.next, p.start); to >= limit && to == h.next {
 		return nil, 0, false
 	}
-	if most = m.share(most); most == 0 {
+	if most = m.allowed(most); most == 0 {
 		return nil, 0, false
 	}
 	for ; to < limit && len(offsets) < most; to++ {

@@ -43,8 +43,8 @@ func (l *laneWorld) drawRate() int32 {
 	return 0
 }
 
-// share returns how many of so many records a consumer may be served now. If it is none, the consumer fetches again when that may change.
-func (m *consumer) share(most int) int {
+// allowed returns how many of so many records a consumer may be served now. If it is none, the consumer fetches again when that may change.
+func (m *consumer) allowed(most int) int {
 	l := m.w.lanes
 	if l.rate() == 0 {
 		return most
