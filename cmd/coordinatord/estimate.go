@@ -13,15 +13,17 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/ops/estimate"
 )
 
-// maxSampleRecords bounds the memory of an estimate, which is up to 400 bytes for each different key.
+// maxSampleRecords bounds the memory of an estimate, which is up to 400 bytes for each different key, and as much for each value of a header.
 const maxSampleRecords = 10_000_000
 
 func (a *app) estimateCommand() *cobra.Command {
 	c := clientFlags{bootstrapFlag: "kafka-brokers", security: *newDaemonFlags(), output: formatText}
-	var topic string
+	var topic, orderBy, keyless string
 	var consumers []int
 	var limits estimate.Limits
 	cmd := &cobra.Command{
@@ -30,6 +32,8 @@ func (a *app) estimateCommand() *cobra.Command {
 		Long: `Reads a sample of a topic's newest records, and divides their keys among
 consumers as lanes, a view and workers would. Shows the speed-ups, the heaviest
 keys, and the factor for a view. Every record is taken to cost the same.
+Lanes follow --order-by and --keyless. Views and workers always order by key,
+and spread the records without one.
 
 It connects to Kafka itself and needs no daemon. It needs only READ on the
 topic, joins no group, and writes nothing. The output shows keys.`,
@@ -49,21 +53,34 @@ topic, joins no group, and writes nothing. The output shows keys.`,
 			case slices.ContainsFunc(consumers, func(n int) bool { return n < 1 || n > estimate.MaxConsumers }):
 				return usagef("--consumers must be from 1 to %d", estimate.MaxConsumers)
 			}
-			sample, err := a.readSample(cmd.Context(), &c, topic, limits)
+			spread, err := laneconfig.ParseKeyless(keyless)
+			if err != nil {
+				return usagef("--keyless: %w", err)
+			}
+			rule, err := order.Parse(orderBy, spread)
+			if err != nil {
+				return usagef("--order-by: %w", err)
+			}
+			sample, err := a.readSample(cmd.Context(), &c, topic, rule, limits)
 			if err != nil {
 				return err
 			}
 			report := sample.Report(consumers)
+			if rule.By == order.Header && report.Lacking == report.SampledRecords {
+				return fmt.Errorf("none of the %d newest records of %s has the %s; names are case-sensitive", report.SampledRecords, topic, orderedBy(rule))
+			}
 			if c.output == formatJSON {
 				return a.printJSON(report)
 			}
-			return a.printEstimate(report)
+			return a.printEstimate(report, rule)
 		}),
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&topic, "topic", "", "the topic to sample")
 	fs.IntSliceVar(&consumers, "consumers", nil, "group sizes to estimate; the factor is recommended for the largest (default 2,4,...,64)")
-	for _, name := range []string{"topic", "consumers"} {
+	fs.StringVar(&orderBy, "order-by", "key", "the `order` of lanes, as in lanes enable: key, header:NAME or none")
+	fs.StringVar(&keyless, "keyless", "ordered", "in lanes, records that lack the key or header stay `ordered` among themselves, or are spread (spread)")
+	for _, name := range []string{"topic", "consumers", "order-by", "keyless"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 	fs.Int64Var(&limits.Records, "sample-records", 500_000, "how many records to read, over all partitions")
@@ -76,7 +93,7 @@ topic, joins no group, and writes nothing. The output shows keys.`,
 	return cmd
 }
 
-func (a *app) readSample(ctx context.Context, c *clientFlags, topic string, limits estimate.Limits) (*estimate.Sample, error) {
+func (a *app) readSample(ctx context.Context, c *clientFlags, topic string, rule order.Rule, limits estimate.Limits) (*estimate.Sample, error) {
 	client, err := c.client()
 	if err != nil {
 		return nil, err
@@ -85,7 +102,7 @@ func (a *app) readSample(ctx context.Context, c *clientFlags, topic string, limi
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	line := progressLine{w: a.stderr, topic: topic, redraw: isTerminal(a.stderr), printedAt: time.Now()}
-	sample, err := estimate.Read(ctx, client, topic, limits, func(p estimate.Progress) { line.update(p, time.Now()) })
+	sample, err := estimate.Read(ctx, client, topic, rule, limits, func(p estimate.Progress) { line.update(p, time.Now()) })
 	line.clear()
 	switch {
 	case err == nil:

@@ -6,13 +6,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/ops/estimate"
 )
 
 // barWidth is the length of the longest bar, in characters. The table then fits into 80 columns.
 const barWidth = 28
 
-func (a *app) printEstimate(r *estimate.Report) error {
+func (a *app) printEstimate(r *estimate.Report, rule order.Rule) error {
 	extent := "all that it has"
 	if r.SampledOffsets < r.RetainedOffsets {
 		extent = "from the newest of " + strconv.FormatInt(r.RetainedOffsets, 10) + " offsets"
@@ -25,15 +26,19 @@ func (a *app) printEstimate(r *estimate.Report) error {
 	if err := a.printTable(speedUpTable(r)); err != nil {
 		return err
 	}
-	if len(r.HeaviestKeys) > 0 {
-		if _, err := fmt.Fprint(a.stdout, "\nHeaviest keys:\n"); err != nil {
+	heading, column, heaviest := "Heaviest keys", "KEY", r.HeaviestKeys
+	if rule.By == order.Header {
+		heading, column, heaviest = "Heaviest values of the "+orderedBy(rule), "VALUE", r.HeaviestValues
+	}
+	if len(heaviest) > 0 {
+		if _, err := fmt.Fprintf(a.stdout, "\n%s:\n", heading); err != nil {
 			return err
 		}
-		if err := a.printTable(keyTable(r.HeaviestKeys)); err != nil {
+		if err := a.printTable(keyTable(column, heaviest)); err != nil {
 			return err
 		}
 	}
-	lines := conclusions(r)
+	lines := append(orderLines(r, rule), conclusions(r)...)
 	for _, note := range r.Notes {
 		lines = append(lines, "Note: "+note)
 	}
@@ -62,8 +67,8 @@ func speedUpTable(r *estimate.Report) *table {
 	return t
 }
 
-func keyTable(keys []estimate.Key) *table {
-	t := &table{heading: []string{"SHARE", "RECORDS", "PARTITION", "KEY"}}
+func keyTable(column string, keys []estimate.Key) *table {
+	t := &table{heading: []string{"SHARE", "RECORDS", "PARTITION", column}}
 	for _, k := range keys {
 		text := `"` + k.Text + `"`
 		if k.Truncated {
@@ -78,12 +83,32 @@ func keyTable(keys []estimate.Key) *table {
 	return t
 }
 
+// orderLines says what follows from the rule of lanes.
+func orderLines(r *estimate.Report, rule order.Rule) (lines []string) {
+	if r.CustomPartitioner {
+		lines = append(lines, "The keys fit no standard partitioner, so the producer chooses partitions, and consumers may need their whole order.",
+			"A group gets lanes on this topic only with an explicit --order-by.")
+	}
+	if r.Lacking > 0 {
+		lines = append(lines, fmt.Sprintf("%d records (%s) have no %s.%s", r.Lacking, percentage(r.LackingShare), orderedBy(rule), keylessAdvice(rule, true)))
+	}
+	s := r.SpeedUps[len(r.SpeedUps)-1]
+	limits, heaviest := "The heaviest key limits", r.HeaviestKeys
+	if rule.By == order.Header {
+		limits, heaviest = "The heaviest value limits", r.HeaviestValues
+	}
+	if rule.Together && r.Lacking > 0 && (len(heaviest) == 0 || heaviest[0].Share*s.Limit < 0.99) {
+		limits = "Their order limits"
+	}
+	if s.Limit < float64(s.Consumers) && (rule.Together || rule.By != order.None && len(heaviest) > 0) {
+		lines = append(lines, fmt.Sprintf("%s the speed-up to %s, with any number of consumers.", limits, times(s.Limit)))
+	}
+	return lines
+}
+
 // conclusions says what follows for the largest group of a report.
 func conclusions(r *estimate.Report) (lines []string) {
 	s := r.SpeedUps[len(r.SpeedUps)-1]
-	if s.Limit < float64(s.Consumers) && len(r.HeaviestKeys) > 0 {
-		lines = append(lines, fmt.Sprintf("The heaviest key limits the speed-up to %s, with any number of consumers.", times(s.Limit)))
-	}
 	lines = append(lines, fmt.Sprintf("With %s, against today: lanes are %s times as fast, and workers %s times.",
 		plural(s.Consumers, "consumer"), times(s.Lanes/s.Plain), times(s.Workers/s.Plain)))
 	if r.Factor == 0 {

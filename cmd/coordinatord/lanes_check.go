@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // laneReport is the output of lanes check.
@@ -24,8 +26,9 @@ func (a *app) lanesCheckCommand() *cobra.Command {
 		Use:   "check GROUP",
 		Short: "Show whether a group is fit for lanes",
 		Long: `Prints what speaks against lanes for a group, on the daemon or still on Kafka,
-what could not be checked, and the habits that no request shows. It does not disturb
-the group. The exit code is 0 with any findings, and 1 if there is no such group.`,
+how many of its topics' newest records have no key, what could not be checked, and
+the habits that no request shows. It does not disturb the group.
+The exit code is 0 with any findings, and 1 if there is no such group.`,
 		Args: oneLaneGroup,
 		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
 			r, err := client.check(ctx, args[0])
@@ -66,7 +69,7 @@ func (r *laneReport) text() string {
 		verdict += "The daemon has seen nothing that speaks against lanes.\n"
 	}
 	return fmt.Sprintf("Lanes are %s for %s (%s).\n%s%s%s%s",
-		modeWords(&r.Group), printable(r.Group.Group), members, verdict, noteLines(&r.Group), r.uncheckedLines(), habitLines())
+		modeWords(&r.Group), printable(r.Group.Group), members, verdict, noteLines(&r.Group)+r.sampleLines(), r.uncheckedLines(), habitLines())
 }
 
 // absence returns a line if the name is likely a mistake, or the daemon does not coordinate the group yet.
@@ -86,6 +89,36 @@ func (r *laneReport) absence() string {
 
 func (r *laneReport) limited() bool {
 	return slices.ContainsFunc(r.Findings, func(f laneconfig.Finding) bool { return f.Kind != lane.Warning })
+}
+
+// sampleLines says for each topic how many records lack the key or header, and what becomes of them.
+func (r *laneReport) sampleLines() string {
+	var b strings.Builder
+	rule := r.Chosen().Order()
+	for _, s := range r.Samples {
+		line := fmt.Sprintf("%d of the %d newest records of %s have no %s.", s.Lacking, s.Records, s.Topic, orderedBy(rule))
+		b.WriteString(prefixed("sample: ", line+keylessAdvice(rule, s.Lacking > 0)) + "\n")
+	}
+	return b.String()
+}
+
+// orderedBy names the part of a record that a rule other than none orders by.
+func orderedBy(rule order.Rule) string {
+	if rule.By == order.Header {
+		return "header " + strconv.Quote(rule.Header)
+	}
+	return "key"
+}
+
+// keylessAdvice returns a sentence with a space before it, if some records lack that part.
+func keylessAdvice(rule order.Rule, some bool) string {
+	switch {
+	case !some:
+		return ""
+	case rule.Together:
+		return " They stay in order, so one consumer gets those of a partition; if they need no order, use --keyless spread."
+	}
+	return " They are spread over the lanes, in no order (--keyless spread)."
 }
 
 // uncheckedLines lists the facts that this check could not find out, and that another may.

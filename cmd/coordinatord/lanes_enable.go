@@ -71,7 +71,7 @@ the consumers' commit interval plus their longest poll.`,
 	fs.BoolVar(&f.merge, "merge", false, "merge lanes in a group connect-*, whose sink must resume from its commits; other groups merge anyway")
 	fs.BoolVar(&f.noBalance, "no-balance", false, "rebalance only when members join or leave, never for a backlog or a slow key")
 	fs.BoolVar(&f.yes, "yes", false, "do not ask on a terminal")
-	fs.BoolVar(&f.force, "force", false, "split in spite of the findings of lanes check, except acl (a missing permission), assignor and producer")
+	fs.BoolVar(&f.force, "force", false, "split in spite of the findings of lanes check, except acl (a missing permission), assignor, partitioner and producer")
 	fs.StringArrayVar(&f.deadLetterTopics, "dead-letter-topic", nil,
 		"a `topic` to which the application writes with a record's partition number; can be repeated; Spring's default names need no flag")
 	fs.DurationVar(&f.parkAfter, "park-after", 0, "find and park the key of a record that has stalled its consumer for this long; 0: never")
@@ -195,7 +195,7 @@ func (a *app) enableLanes(ctx context.Context, client *laneClient, group string,
 // printEnabled keeps the JSON to the fields of /v1/lanes, and then prints the advice to standard error.
 func (a *app) printEnabled(r *laneReport, output format) error {
 	if output == formatJSON {
-		_, _ = fmt.Fprint(a.stderr, r.absence(), r.uncheckedLines())
+		_, _ = fmt.Fprint(a.stderr, r.absence(), r.sampleLines(), r.uncheckedLines())
 		return a.printJSON(r.Group)
 	}
 	effect := ": consumers beyond its partitions get work"
@@ -203,6 +203,6 @@ func (a *app) printEnabled(r *laneReport, output format) error {
 		effect = ", but limited for the reasons below"
 	}
 	_, err := fmt.Fprintf(a.stdout, "Lanes are %s for %s%s.\n%s%s%s",
-		modeWords(&r.Group), printable(r.Group.Group), effect, r.absence(), noteLines(&r.Group), r.uncheckedLines())
+		modeWords(&r.Group), printable(r.Group.Group), effect, r.absence(), noteLines(&r.Group)+r.sampleLines(), r.uncheckedLines())
 	return err
 }

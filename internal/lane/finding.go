@@ -15,10 +15,10 @@ func (f *Finding) Same(other *Finding) bool {
 	return f.Kind == other.Kind && f.Cause == other.Cause && f.Topic == other.Topic && f.Member == other.Member
 }
 
-// Forced returns the finding as it stands under --force, which leaves only a warning of all but [CauseACL], [CauseAssignor]
-// and [CauseProducer]. The last two have no restraint to lift.
+// Forced returns the finding as it stands under --force, which leaves only a warning of all but [CauseACL], [CausePartitioner],
+// [CauseAssignor] and [CauseProducer]. The last two have no restraint to lift.
 func (f Finding) Forced() Finding {
-	if f.Cause != CauseACL && (f.Restraint != 0 || f.Cause == CauseFormat) {
+	if f.Cause != CauseACL && f.Cause != CausePartitioner && (f.Restraint != 0 || f.Cause == CauseFormat) {
 		f.Kind = Warning
 		f.Restraint = 0
 		f.Text = "overridden by --force: " + f.Text

@@ -25,7 +25,7 @@ const OptionTooEarly = "some daemon's release does not know this option of lanes
 
 // Options are an operator's choices for a group's lanes, beside the mode.
 type Options struct {
-	// Force splits partitions in spite of findings, other than [CauseACL], [CauseAssignor] and [CauseProducer].
+	// Force splits partitions in spite of findings, other than [CauseACL], [CausePartitioner], [CauseAssignor] and [CauseProducer].
 	Force bool `json:"force,omitempty"`
 	// Merge lets the mode On merge a group for which [MergesByDefault] is false.
 	Merge bool `json:"merge,omitempty"`

@@ -61,6 +61,8 @@ func idlePartitions(ctx context.Context, e *env) (err error) {
 		defer func() { err = errors.Join(err, g.close()) }()
 		if args == nil {
 			g.spare = members - partitions
+		} else if err := orderBy(ctx, g.addr, g.topic, "key"); err != nil {
+			return err
 		}
 		if err := g.add(members); err != nil {
 			return err

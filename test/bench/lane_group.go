@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/test/lab"
 )
 
@@ -21,6 +22,11 @@ const allLanes = "--lanes-groups=.*"
 // laneDaemon starts a daemon on which every group has lanes.
 func laneDaemon(ctx context.Context, e *env) (*lab.Daemon, error) {
 	return e.daemon(ctx, allLanes)
+}
+
+// orderBy names the order of a group's lanes, which it needs on a topic whose keys are not placed by a standard partitioner.
+func orderBy(ctx context.Context, bootstrap, group, order string) error {
+	return setGroupConfig(ctx, bootstrap, group, laneconfig.OrderBy, order)
 }
 
 func enableLanes(ctx context.Context, bin, bootstrap, group string, flags ...string) error {

@@ -97,6 +97,11 @@ func (t *trial) consume(ctx context.Context, e *env, load func() error) (err err
 	}
 	defer t.producer.Close()
 	for _, g := range t.groups() {
+		if t.place != nil && g.addr != e.kafka {
+			if err := orderBy(ctx, g.addr, g.name, "key"); err != nil {
+				return err
+			}
+		}
 		g.topic = t.name
 		g.life, g.fail = t.life, t.fail
 		g.group = g.client(g)

@@ -29,7 +29,7 @@ func (g *plainGroup) divide(name string, t *filledTopic, members int) (numbers [
 	}
 	g.options = []kgo.Opt{kgo.ConsumerGroup(name), kgo.FetchMaxWait(time.Second)}
 	g.calm = 6 * time.Second // two heartbeats
-	if err := errors.Join(load.CheckCommit(resp), g.add(members), g.settle(g.life)); err != nil {
+	if err := errors.Join(load.CheckCommit(resp), orderBy(g.life, g.addr, name, "key"), g.add(members), g.settle(g.life)); err != nil {
 		return nil, err
 	}
 	for _, client := range g.clients {

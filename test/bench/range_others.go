@@ -46,17 +46,20 @@ func sharePace(ctx context.Context, e *env, law keyLaw, members, records int) (p
 
 // shareFromStart lets a share group begin with the oldest record.
 func shareFromStart(ctx context.Context, addr, group string) error {
+	return setGroupConfig(ctx, addr, group, "share.auto.offset.reset", "earliest")
+}
+
+func setGroupConfig(ctx context.Context, addr, group, name, value string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	value := "earliest"
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
 	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	c.Name, c.Op, c.Value = "share.auto.offset.reset", kmsg.IncrementalAlterConfigOpSet, &value
+	c.Name, c.Op, c.Value = name, kmsg.IncrementalAlterConfigOpSet, &value
 	r.Configs = append(r.Configs, c)
 	req.Resources = append(req.Resources, r)
 	resp, err := req.RequestWith(ctx, client)

@@ -102,7 +102,7 @@ func (d *realDaemons) split(partitions int) (lanes []lane) {
 		return exec.CommandContext(d.t.Context(), n.Bin, args...).Output()
 	}
 	await(d.t, "enable lanes", func() error {
-		_, err := command("lanes", "enable", group, "--no-merge", "--bootstrap", n.Bootstrap)
+		_, err := command("lanes", "enable", group, "--no-merge", "--order-by=key", "--bootstrap", n.Bootstrap)
 		return err
 	})
 	zeros := map[int32]position{}

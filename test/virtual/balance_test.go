@@ -71,7 +71,7 @@ func TestABurstDoesNotWaitForABusyMember(t *testing.T) {
 				Run(t, func(b *Bench) {
 					trials := []*Trial{b.Lanes(3), b.Control(3)}
 					for _, tr := range trials {
-						tr.Place = byPrefix
+						tr.PlaceBy(byPrefix)
 						tr.Add(3, slowKey(app, "0-slow", 150*time.Second))
 					}
 					time.Sleep(20 * time.Second)
@@ -113,7 +113,7 @@ func TestAMemberThatHasJustBecomeBusyLosesItsOfferAndStays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			Run(t, func(b *Bench) {
 				tr := b.Lanes(3)
-				tr.Place = byPrefix
+				tr.PlaceBy(byPrefix)
 				tr.Add(3, slowKey(app, "0-slow", 150*time.Second))
 				time.Sleep(20 * time.Second)
 				for p := range 3 {
@@ -138,7 +138,8 @@ func TestAMemberWithAHangingWorkerIsOfferedNoLane(t *testing.T) {
 	for _, live := range [][]int{{1}, {0, 1}} {
 		Run(t, func(b *Bench) {
 			tr, app := b.Lanes(4), Java(30*time.Millisecond)
-			tr.Place, app.HangsAt, app.CommitEvery = byPrefix, "0-bad", time.Second
+			tr.PlaceBy(byPrefix)
+			app.HangsAt, app.CommitEvery = "0-bad", time.Second
 			members := tr.Add(2, app)
 			for p := range 4 {
 				tr.Write(20, keysOf(p))
@@ -167,17 +168,18 @@ func TestAMemberWithAHangingWorkerIsOfferedNoLane(t *testing.T) {
 func TestAnOffsetThatIsNeverCommittedKeepsNoIdleMemberFromABurst(t *testing.T) {
 	Run(t, func(b *Bench) {
 		tr, app := b.Lanes(3), Java(30*time.Millisecond)
-		tr.Place, app.HangsAt = byPrefix, "marker"
+		tr.PlaceBy(byPrefix)
+		app.HangsAt = "marker"
 		tr.Add(3, app)
 		for p := range 3 {
 			tr.Write(20, keysOf(p))
 		}
 		time.Sleep(20 * time.Second)
-		tr.Place = func(string) int32 { return 0 }
+		tr.PlaceBy(func(string) int32 { return 0 })
 		tr.Write(1, only("marker"))
-		tr.Place = func(string) int32 { return 1 }
+		tr.PlaceBy(func(string) int32 { return 1 })
 		tr.Write(1, only("marker"))
-		tr.Place = byPrefix
+		tr.PlaceBy(byPrefix)
 		tr.Write(6000, keysOf(2))
 		time.Sleep(100 * time.Second)
 		require.Less(t, tr.Pending(), 1500, "one member leaves 2,700")

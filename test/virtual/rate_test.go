@@ -112,7 +112,7 @@ func TestOnlyAGroupBelowItsRateIsBalanced(t *testing.T) {
 		tr.Write(30, EvenKeys(5000))
 		time.Sleep(time.Minute)
 		before := assignments(members)
-		tr.Place = func(string) int32 { return 0 }
+		tr.PlaceBy(func(string) int32 { return 0 })
 		writeHistory(tr, 15_000, EvenKeys(5000))
 		time.Sleep(2 * time.Minute)
 		require.Equal(t, before, assignments(members))

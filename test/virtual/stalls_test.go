@@ -49,7 +49,8 @@ func TestAHangingMemberIsStalledBesideOthersThatWork(t *testing.T) {
 func TestAHangingWorkerIsStalledBesideItsMembersOtherBacklog(t *testing.T) {
 	Run(t, func(b *Bench) {
 		tr, app := b.Lanes(2), Java(50*time.Millisecond)
-		tr.Place, app.HangsAt = byPrefix, "0-bad"
+		tr.PlaceBy(byPrefix)
+		app.HangsAt = "0-bad"
 		tr.Write(200, keysOf(0))
 		tr.Write(30_000, keysOf(1))
 		tr.Add(3, app)
@@ -80,7 +81,7 @@ func TestAHangOnTheLastRecordNeedsAttention(t *testing.T) {
 	for partitions, want := range map[int]attention.Problem{1: attention.NoCommit, 2: attention.Stalled} {
 		Run(t, func(b *Bench) {
 			tr := b.Control(partitions)
-			tr.Place = byPrefix
+			tr.PlaceBy(byPrefix)
 			tr.Write(20, keysOf(0))
 			tr.Write(1, only("0-bad"))
 			tr.Add(partitions, slowKey(Librdkafka(time.Millisecond), "0-bad", time.Hour))

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/test/numbered"
 )
 
@@ -23,9 +24,8 @@ type Trial struct {
 	Name string
 	// RecordBytes is the size of the values that are written from now on; 100 at first.
 	RecordBytes int
-	// Place returns the partition of a key. At first it is Kafka's default partitioner.
-	Place func(key string) int32
 
+	place   func(key string) int32 // the partition of a key
 	bench   *Bench
 	random  *rand.Rand
 	ledger  *numbered.Ledger
@@ -70,7 +70,7 @@ func (b *Bench) trial(kind string, partitions int) *Trial {
 	byKey := kgo.StickyKeyPartitioner(nil).ForTopic("")
 	t := &Trial{
 		Name: fmt.Sprint(kind, "-", b.trials), RecordBytes: 100,
-		Place: func(key string) int32 { return int32(byKey.Partition(&kgo.Record{Key: []byte(key)}, partitions)) },
+		place: func(key string) int32 { return int32(byKey.Partition(&kgo.Record{Key: []byte(key)}, partitions)) },
 		bench: b, random: rand.New(rand.NewPCG(1, 1)), ledger: numbered.NewLedger(), life: b.T.Context(),
 	}
 	b.T.Cleanup(t.running.Wait)
@@ -89,6 +89,12 @@ func (t *Trial) Configure(name, value string) {
 	resp, err := req.RequestWith(t.life, t.bench.Client())
 	require.NoError(t.bench.T, err)
 	require.NoError(t.bench.T, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+}
+
+// PlaceBy replaces Kafka's default partitioner. The group then gets lanes only with an explicit order, so that is set too.
+func (t *Trial) PlaceBy(place func(key string) int32) {
+	t.place = place
+	t.Configure(laneconfig.OrderBy, "key")
 }
 
 // Write appends n records, and returns when the broker has them.
@@ -115,7 +121,7 @@ func (t *Trial) draw(n int, keys Keys) []*kgo.Record {
 	out := make([]*kgo.Record, n)
 	for i := range out {
 		key := keys(t.random)
-		r := &Record{Index: len(t.records), Key: key, Partition: t.Place(key), Written: t.bench.Now(), number: t.ledger.Next(key)}
+		r := &Record{Index: len(t.records), Key: key, Partition: t.place(key), Written: t.bench.Now(), number: t.ledger.Next(key)}
 		value := binary.BigEndian.AppendUint64(nil, uint64(r.Index))
 		for len(value) < t.RecordBytes {
 			value = binary.BigEndian.AppendUint64(value, t.random.Uint64())

@@ -109,6 +109,9 @@ type Backlog struct {
 	WantsProfile bool
 	ProfileFrom  int64
 	Profile      *balance.Profile
+	// WantsPlacement asks how the topic's producers choose partitions. Placement is the result.
+	WantsPlacement bool
+	Placement      lane.Placement
 
 	// ForProbe marks a lookup of the group's probe, which has no evidence. It leaves out aborted records unless WithAborted is set.
 	ForProbe, WithAborted bool

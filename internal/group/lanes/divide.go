@@ -87,7 +87,7 @@ func (pl *Planner) planMerges(copartitions []*copartitioned, members int, awaite
 		cp.mustMerge = pl.mustMerge(cp, laneHolders)
 		cp.levels = pl.levels && !ts.hasWorkers && pl.whyUnserved(cp, laneHolders) == "" // no hold stops a worker
 		if cp.mustMerge == "" && !ts.hasWorkers {
-			cp.mustMerge = pl.watchdog.whyLevelledBack()
+			cp.mustMerge = pl.watchdog.whyLevelledBack(cp.keys...)
 			cp.levels = cp.mustMerge != ""
 		}
 		needless := !cp.crowded && !cp.hot || ts.lacksHolders() || cp.besideDenied || slices.Contains(pl.merger.futile, cp.keys[0])

@@ -26,7 +26,7 @@
 // Progress is stored by slot, never by lane number. A lane is granted once every reachable daemon has applied the table with its number, and
 // the member's client can have that number in its Metadata (refresh.go). A member that still misses it is made to rejoin (scope.go).
 //
-// A first split needs fit members and a fit log (split_check.go), and then challenges the application
+// A first split needs fit members and a fit log (split_check.go, placement.go), and then challenges the application
 // (challenge.go). A parked slot is a lane without an owner (park.go), and a running probe overrides the division (probe.go).
 // The lanes of a member that reads fewer than it holds take turns (turns.go).
 //

@@ -81,9 +81,10 @@ func (pl *Planner) whyNotCut(cp *copartitioned) string {
 	return ""
 }
 
-// forbidsCut leaves out the finding that postpones a split until the commits catch up: beside a stuck key they never do.
+// forbidsCut leaves out the finding that postpones a split until the commits catch up: beside a stuck key they never do. It also leaves out
+// the one about the partitioner, since whoever parks a key has accepted that other keys pass it.
 func forbidsCut(f *lane.Finding, topic string) bool {
-	return f.Member == "" && f.Restraint.Has(lane.NoSplit) && f.Cause != causeMetadata && (f.Topic == "" || f.Topic == topic)
+	return f.Member == "" && f.Restraint.Has(lane.NoSplit) && f.Cause != causeMetadata && f.Cause != lane.CausePartitioner && (f.Topic == "" || f.Topic == topic)
 }
 
 // WhyNoLaneFor returns why a slot of a partition, whose frontier may be nil, cannot become a lane, in a group of any kind. pl may be nil.

@@ -47,7 +47,7 @@ type Planner struct {
 func NewPlanner(g *kind.Group, host Host, doubts Doubts) *Planner {
 	c := &common{group: g, leader: g.Leader, lanes: g.LaneState, host: host, doubts: doubts, remembered: make(map[layout.Key][]lane.Piece)}
 	pl := &Planner{common: c, tickAt: g.Leader.Now, since: g.Leader.Now, unsplit: make(map[layout.Key]int)}
-	pl.watcher = &Watcher{common: c, watches: make(map[layout.Key]*watch), denied: make(map[topicKey]bool)}
+	pl.watcher = &Watcher{common: c, watches: make(map[layout.Key]*watch), denied: make(map[topicKey]bool), placements: make(map[topicKey]lane.Placement)}
 	pl.watchdog = &Watchdog{common: c, watcher: pl.watcher, merging: pl.Merges}
 	pl.merger = &merger{common: c, watcher: pl.watcher, watchdog: pl.watchdog, merges: make(map[layout.Key]*merge)}
 	pl.watchdog.loadMemory()
@@ -208,6 +208,7 @@ func (pl *Planner) collectFindings() {
 	pl.findObserved() // it may add to the kept findings
 	pl.watchdog.findKept()
 	pl.watchdog.findRetries()
+	pl.reviewPlacements()
 	if pl.serves() && hasControlGroup(pl.group) {
 		pl.watchdog.find(electionFinding(pl.group.Name))
 	}

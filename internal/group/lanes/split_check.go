@@ -140,7 +140,7 @@ func (ws *Watcher) isSafeToSplit(ts *topicSet, key layout.Key) bool {
 		return false
 	case !ws.leader.Config.Lanes.Inspects || ws.hasLanes(key):
 		return true
-	case w == nil || len(w.ends) == 0:
+	case w == nil || len(w.ends) == 0 || ws.awaitsPlacement(key):
 		return false
 	case ws.group.Observed.Unguarded():
 		return true

@@ -272,9 +272,13 @@ func (wd *Watchdog) whyNotLevelledBack() string {
 	return "the group merges only with --merge"
 }
 
-// whyLevelledBack returns the text of the finding for which a group that takes turns is levelled and merged; "" if it is not.
-func (wd *Watchdog) whyLevelledBack() string {
-	i := slices.IndexFunc(wd.findings, func(f lane.Finding) bool { return f.Cause == lane.CauseUnfetched && f.Restraint == lane.KeepWhole })
+// whyLevelledBack returns the text of the finding for which some partitions are levelled and merged; "" if they are not. Either the
+// group takes turns, or its lanes reorder what a producer has put into one partition.
+func (wd *Watchdog) whyLevelledBack(keys ...layout.Key) string {
+	i := slices.IndexFunc(wd.findings, func(f lane.Finding) bool {
+		return f.Cause == lane.CauseUnfetched && f.Restraint == lane.KeepWhole ||
+			f.Cause == lane.CausePartitioner && slices.ContainsFunc(keys, func(key layout.Key) bool { return key.Topic == f.Topic })
+	})
 	if i < 0 || wd.whyNotLevelledBack() != "" {
 		return ""
 	}

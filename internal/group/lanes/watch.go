@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/balance"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -26,6 +27,9 @@ type Watcher struct {
 	*common
 	watches map[layout.Key]*watch
 	denied  map[topicKey]bool // whether the daemon's user may not read a topic; missing: not known
+
+	samples    bool                        // the group's lanes depend on placements; see placement.go
+	placements map[topicKey]lane.Placement // missing: not sampled
 }
 
 // watch is the leader's knowledge of a partition that is split, or is to be.
@@ -297,6 +301,7 @@ func (ws *Watcher) Take(pi *image.PartitionImage, b *event.Backlog) (news bool) 
 	w := ws.watchAt(layout.KeyOf(pi))
 	news = ws.takeBacklogs(pi, w, b)
 	news = ws.takeRefusal(w, b) || news
+	news = ws.takePlacement(b) || news
 	news = ws.takeClaim(pi, w, b) || news
 	news = ws.takeRetries(pi, w) || news
 	return news

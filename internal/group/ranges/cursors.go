@@ -37,6 +37,7 @@ func (g *Group) ListBacklogs() {
 			Group: g.Name, Topic: key.Topic, ID: key.ID, Partition: key.Partition,
 			AskedAt: g.Leader.Now, CheckRead: watched, WantsIsolation: measures && loads.Of(g.Group, key).Deep(),
 		}
+		b.WantsPlacement = watched && g.lanes.Watcher().WantsPlacement(key)
 		l.offered = true
 		g.addEvidence(&b, pi, l)
 		if watched && (b.Split || !g.Image.Uncommitted(pi)) {

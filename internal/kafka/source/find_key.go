@@ -6,22 +6,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"hash/fnv"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/partitioner"
 	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -200,13 +197,8 @@ func (s *keySearch) search(ctx context.Context, log fetch.Log, from, end int64) 
 	return nil
 }
 
-// likelyFirst returns all partitions. Those that Java, librdkafka and sarama choose come first, as time may not suffice for all.
+// likelyFirst returns all partitions. Those that the standard partitioners choose come first, as time may not suffice for all.
 func likelyFirst(key []byte, partitions int32) []int32 {
-	fnv1a := func(b []byte) uint32 {
-		h := fnv.New32a()
-		_, _ = h.Write(b)
-		return h.Sum32()
-	}
 	var all []int32
 	seen := make([]bool, partitions)
 	add := func(p int32) {
@@ -214,9 +206,10 @@ func likelyFirst(key []byte, partitions int32) []int32 {
 			all, seen[p] = append(all, p), true
 		}
 	}
-	add(kafka.JavaPartition(key, partitions))
-	add(int32(crc32.ChecksumIEEE(key) % uint32(partitions)))
-	add(int32(kgo.SaramaCompatHasher(fnv1a)(key, int(partitions))))
+	hashes := partitioner.HashesOf(key)
+	for by := range hashes {
+		add(hashes.Partition(partitioner.Standard(by), partitions))
+	}
 	for p := range partitions {
 		add(p)
 	}

@@ -68,12 +68,12 @@ func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
 				go func() {
 					defer c.checking.Delete(b.GroupPartition)
 					c.checkServed(b, bounds)
-					deliver([]event.Backlog{*b})
+					deliver(c.svc.addPlacements([]event.Backlog{*b}, deliver))
 				}()
 			}
 		}
 		c.profiles.fill(c.svc.cfg.Meter, found)
-		deliver(found)
+		deliver(c.svc.addPlacements(found, deliver))
 	}
 }
 

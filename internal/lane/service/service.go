@@ -63,6 +63,7 @@ type Homes interface {
 type Reports interface {
 	Lanes(ctx context.Context) (laneconfig.Groups, error)
 	CheckLanes(ctx context.Context, group string) (laneconfig.Report, error)
+	GroupTopics(ctx context.Context, group string) []string
 	ParkedKeys(ctx context.Context, group string) (laneconfig.Keys, error)
 	ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error)
 }
@@ -96,11 +97,15 @@ type Service struct {
 	keys    source.KeyFinder
 	intact  intactGroups
 	doubter atomic.Pointer[doubter] // nil: a single node, or one that does not serve yet
+
+	placements placements
+	sampling   chan struct{} // has an element for each sample that is being read
 }
 
 // New registers the service's peer operations.
 func New(node Node, cfg Config) *Service {
-	svc := &Service{node: node, cfg: cfg}
+	svc := &Service{node: node, cfg: cfg, sampling: make(chan struct{}, samplesAtOnce)}
+	svc.placements.topics = make(map[[16]byte]*sampledTopic)
 	handleSurvey(cfg.Admin, svc.ownSurvey)
 	opStaleProducers.Handle(cfg.Admin, svc.serveStaleProducers)
 	opSwitch.Handle(cfg.Admin, svc.serveSwitch)

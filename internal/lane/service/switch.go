@@ -109,6 +109,9 @@ func (svc *Service) storeLaneSwitch(ctx context.Context, group string, update la
 			return fmt.Errorf("%w: %s", laneconfig.ErrRefused, missing.Reason())
 		}
 	}
+	if err := svc.checkHeader(ctx, group, update); err != nil {
+		return err
+	}
 	result, err := loop.SetLanes(ctx, group, update)
 	switch {
 	case err != nil:

@@ -17,8 +17,8 @@ import (
 type model struct {
 	config     group.Config
 	partitions int
-	loads      []load  // the heaviest first
-	heaviest   float64 // the largest share of one key in one partition
+	loads      []load // by key, as views and workers divide
+	ordered    []load // by the rule of lanes
 }
 
 // load is a unit of a sample with its share of the topic.
@@ -30,21 +30,28 @@ type load struct {
 
 func newModel(s *Sample) *model {
 	m := &model{config: group.DefaultConfig(), partitions: len(s.partitions)}
+	m.loads = loadsOf(s, func(p *partition) []unit { return p.keys.all })
+	m.ordered = loadsOf(s, func(p *partition) []unit { return p.laneUnits(s.order) })
+	return m
+}
+
+// loadsOf returns some units of each partition, the heaviest first.
+func loadsOf(s *Sample, unitsOf func(*partition) []unit) (loads []load) {
 	total := 0.0
 	for i := range s.partitions {
 		total += float64(s.partitions[i].records) * s.partitions[i].weight()
 	}
 	for i := range s.partitions {
 		p := &s.partitions[i]
-		for j := range p.units {
-			m.loads = append(m.loads, load{&p.units[j], int32(i), float64(p.units[j].records) * p.weight() / total})
+		units := unitsOf(p)
+		for j := range units {
+			loads = append(loads, load{&units[j], int32(i), float64(units[j].records) * p.weight() / total})
 		}
 	}
-	slices.SortFunc(m.loads, func(a, b load) int {
+	slices.SortFunc(loads, func(a, b load) int {
 		return cmp.Or(cmp.Compare(b.share, a.share), cmp.Compare(a.hash, b.hash), cmp.Compare(a.partition, b.partition))
 	})
-	m.heaviest = m.loads[0].share
-	return m
+	return loads
 }
 
 // shares has the part of all records that each consumer gets, by [keyrange.Worker]. Index 0 is for records without an owner.
@@ -52,8 +59,8 @@ type shares []float64
 
 func (s shares) speedUp() float64 { return 1 / slices.Max(s) }
 
-// limit returns the speed-up that no division by key exceeds.
-func (m *model) limit(consumers int) float64 { return min(float64(consumers), 1/m.heaviest) }
+// limit returns the speed-up that no division of some loads exceeds.
+func limit(loads []load, consumers int) float64 { return min(float64(consumers), 1/loads[0].share) }
 
 // input returns a problem for an assignor: one topic, and consumers of equal weight.
 func input(partitions, consumers int) *assignment.Input {
@@ -100,7 +107,7 @@ func (m *model) lanes(consumers int) float64 {
 	}
 	lane.Divide(&in)
 	s := make(shares, consumers+1)
-	for _, l := range m.loads {
+	for _, l := range m.ordered {
 		pieces := in.Columns[l.partition].Pieces
 		s[pieces[sort.Search(len(pieces), func(i int) bool { return pieces[i].Range.Hi >= l.slot() })].Owner] += l.share
 	}
@@ -113,7 +120,7 @@ func (m *model) workers(consumers int) float64 {
 	in := input(m.partitions, consumers)
 	in.MaxOwners = m.config.MaxOwners
 	in.Workers = in.Workers[:min(consumers, m.partitions*in.MaxOwners)]
-	capacity := 1 / m.limit(len(in.Workers)) // the share of a worker that is busy all the time
+	capacity := 1 / limit(m.loads, len(in.Workers)) // the share of a worker that is busy all the time
 	s, cold := make(shares, len(in.Workers)+1), m.loads
 	for ; len(cold) > 0 && cold[0].share > capacity*float64(m.config.HotSlotPerMille)/1000; cold = cold[1:] {
 		s[1+slices.Index(s[1:], slices.Min(s[1:]))] += cold[0].share

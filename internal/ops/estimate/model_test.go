@@ -88,6 +88,30 @@ func TestAHotKeyLimitsEveryDivision(t *testing.T) {
 	require.Equal(t, 7501, r.Keys)
 }
 
+// A topic's only key has half of its records, and the others have none. One record in 80 lacks the header.
+func TestLanesFollowTheirRule(t *testing.T) {
+	for text, want := range map[string]struct {
+		lanes   float64
+		lacking int64
+	}{"key": {2, 4000}, "spread,key": {1.8, 4000}, "header:invoice": {8, 100}, "spread,header:invoice": {8, 100}, "none": {8, 0}} {
+		s := newSample("t", 1)
+		require.NoError(t, s.order.UnmarshalText([]byte(text)))
+		for i := range 8000 {
+			key, invoice := [][]byte{nil, []byte("giant")}[i%2], []byte(strconv.Itoa(i/2))
+			if i%80 == 0 {
+				invoice = nil
+			}
+			s.put(0, key)
+			s.partitions[0].addValue(s.order, s.order.Value(key, func(string) []byte { return invoice }), int64(i))
+		}
+		r := s.Report([]int{8})
+		require.InEpsilon(t, want.lanes, r.SpeedUps[0].Lanes, 0.15, text)
+		require.GreaterOrEqual(t, r.SpeedUps[0].Limit, r.SpeedUps[0].Lanes, text)
+		require.Equal(t, want.lacking, r.Lacking, text)
+		require.InEpsilon(t, 2, r.SpeedUps[0].Workers, 0.05, "%s: workers keep the key", text)
+	}
+}
+
 func TestNullKeysAreSpreadAndEmptyKeysAreNot(t *testing.T) {
 	null, empty := newSample("t", 1), newSample("t", 1)
 	for range 8000 {

@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // Limits bound a sample. Each partition gets a part of both in proportion to its size, and at least one record batch.
@@ -38,17 +39,18 @@ const (
 	plainFetchBytes      = 16 << 20 // after decompression
 )
 
-// Read samples the newest committed records of a topic. It sends only Metadata, ListOffsets and Fetch requests, so it needs READ on the
-// topic and nothing else, and creates no topic or group. progress is called after each fetch, by one goroutine at a time.
+// Read samples the newest committed records of a topic, for lanes with a rule. It sends only Metadata, ListOffsets and Fetch requests, so
+// it needs READ on the topic and nothing else, and creates no topic or group. progress is called after each fetch, by one goroutine at a time.
 //
 // The error wraps [ErrNoRecords], or Kafka's error, such as [kerr.UnknownTopicOrPartition].
-func Read(ctx context.Context, client *kgo.Client, topic string, limits Limits, progress func(Progress)) (*Sample, error) {
-	r := &reader{topic: scan.Topic{Client: client, Name: topic}, admin: kadm.NewClient(client), report: progress}
+func Read(ctx context.Context, client *kgo.Client, topic string, rule order.Rule, limits Limits, progress func(Progress)) (*Sample, error) {
+	r := &reader{topic: scan.Topic{Client: client, Name: topic}, admin: kadm.NewClient(client), rule: rule, report: progress}
 	metadata, err := r.topic.Metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s := newSample(topic, len(metadata.Partitions))
+	s.order = rule
 	windows, err := r.plan(ctx, s, limits)
 	if err != nil {
 		return nil, err
@@ -80,6 +82,7 @@ func Read(ctx context.Context, client *kgo.Client, topic string, limits Limits, 
 type reader struct {
 	topic  scan.Topic
 	admin  *kadm.Client
+	rule   order.Rule
 	report func(Progress)
 
 	mu       sync.Mutex
@@ -111,6 +114,7 @@ func (r *reader) plan(ctx context.Context, s *Sample, limits Limits) (windows []
 	for i := range s.partitions {
 		p := &s.partitions[i]
 		p.retained, p.unstable = max(0, stable[i]-starts[i]), max(0, ends[i]-stable[i])
+		p.written = ends[i] > 0
 		retained, unstable = retained+p.retained, unstable+p.unstable
 	}
 	switch {
@@ -178,8 +182,11 @@ func (r *reader) addPage(w *window, p *partition, page *scan.Page) error {
 		p.plain += int64(len(record.Key) + len(record.Value))
 		if record.Attrs.IsControl() {
 			p.markers++
-		} else {
-			p.add(record.Key, record.Offset)
+			continue
+		}
+		p.add(record.Key, record.Offset)
+		if r.rule.By != order.Key {
+			p.addValue(r.rule, r.rule.Value(record.Key, func(name string) []byte { return lastHeader(record, name) }), record.Offset)
 		}
 	}
 	p.covered += page.Next - page.Offset
@@ -190,6 +197,15 @@ func (r *reader) addPage(w *window, p *partition, page *scan.Page) error {
 	}
 	r.advance(Progress{(done - doneBefore) * w.share, p.records - recordsBefore, int64(len(page.Batches))})
 	return nil
+}
+
+func lastHeader(r *kgo.Record, name string) (value []byte) {
+	for _, h := range r.Headers {
+		if h.Key == name {
+			value = h.Value
+		}
+	}
+	return value
 }
 
 // done returns the part of the window's offsets or bytes that is read, whichever is larger.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -59,7 +60,7 @@ func (r *rig) produce(client *kgo.Client, partition int32, key string, n, valueB
 }
 
 func (r *rig) read(topic string, limits Limits) (*Sample, error) {
-	return Read(r.t.Context(), r.client(), topic, limits, func(Progress) {})
+	return Read(r.t.Context(), r.client(), topic, order.Rule{}, limits, func(Progress) {})
 }
 
 func (r *rig) report(limits Limits) *Report {
@@ -84,7 +85,7 @@ func TestTheSampleHasTheNewestRecordsOfEachPartition(t *testing.T) {
 		r.produce(producer, 2, "b", 100, 0)
 
 		var last Progress
-		s, err := Read(t.Context(), r.client(), "t", Limits{Records: 100, Bytes: 1 << 20}, func(p Progress) {
+		s, err := Read(t.Context(), r.client(), "t", order.Rule{}, Limits{Records: 100, Bytes: 1 << 20}, func(p Progress) {
 			require.GreaterOrEqual(t, p.Done, last.Done)
 			last = p
 		})
@@ -128,7 +129,7 @@ func TestFetchesOfWellCompressedRecordsAreSmall(t *testing.T) {
 		const valueBytes = 90_000
 		r.produce(r.client(kgo.ProducerBatchCompression(kgo.GzipCompression())), 0, "k", 500, valueBytes)
 		var before int64
-		_, err := Read(t.Context(), r.client(), "t", unlimited, func(p Progress) {
+		_, err := Read(t.Context(), r.client(), "t", order.Rule{}, unlimited, func(p Progress) {
 			assert.LessOrEqual(t, (p.Records-before)*valueBytes, int64(2*plainFetchBytes))
 			before = p.Records
 		})
@@ -197,7 +198,7 @@ func TestTheLogChangesWhileItIsSampled(t *testing.T) {
 		r.produce(producer, 0, "deleted", 50, 0)
 		r.produce(producer, 0, "kept", 50, 0)
 		planned := false
-		s, err := Read(t.Context(), r.client(), "t", unlimited, func(Progress) {
+		s, err := Read(t.Context(), r.client(), "t", order.Rule{}, unlimited, func(Progress) {
 			if planned {
 				return
 			}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 // MaxConsumers bounds the size of a group in a report.
@@ -25,6 +27,16 @@ type Report struct {
 	NullKeys     int64   `json:"null_keys"`
 	NullKeyShare float64 `json:"null_key_share"`
 	HeaviestKeys []Key   `json:"heaviest_keys"`
+
+	// The rule of lanes, and the records that lack its key or header. Under none, no record lacks anything.
+	OrderBy       string  `json:"order_by"`
+	KeylessSpread bool    `json:"keyless_spread"`
+	Lacking       int64   `json:"lacking"`
+	LackingShare  float64 `json:"lacking_share"`
+	// HeaviestValues has those of the header, if lanes order by one.
+	HeaviestValues []Key `json:"heaviest_values,omitempty"`
+	// CustomPartitioner says that the keys contradict every standard partitioner.
+	CustomPartitioner bool `json:"custom_partitioner"`
 
 	SpeedUps []SpeedUp `json:"speed_ups"` // by ascending number of consumers
 	// Factor is the recommended factor of a view for the largest number of consumers; 0 if a view gains too little.
@@ -49,7 +61,7 @@ type SpeedUp struct {
 	Lanes     float64 `json:"lanes"`
 	View      float64 `json:"view"` // with [Report.Factor]; without one, as Plain
 	Workers   float64 `json:"workers"`
-	Limit     float64 `json:"limit"` // set by the number of consumers or by the heaviest key
+	Limit     float64 `json:"limit"` // of lanes: set by the number of consumers, or by the most records that stay in order
 }
 
 // Report estimates the speed-ups of groups with these numbers of consumers, each from 1 to [MaxConsumers]. Without any it takes
@@ -66,7 +78,7 @@ func (s *Sample) Report(consumers []int) *Report {
 	for _, n := range consumers {
 		r.SpeedUps = append(r.SpeedUps, SpeedUp{
 			Consumers: n, Plain: round(m.plain(n), 2), Lanes: round(m.lanes(n), 2), View: round(m.view(n, max(1, r.Factor)), 2),
-			Workers: round(m.workers(n), 2), Limit: round(m.limit(n), 2),
+			Workers: round(m.workers(n), 2), Limit: round(limit(m.ordered, n), 2),
 		})
 	}
 	var markers, unstable int64
@@ -77,6 +89,15 @@ func (s *Sample) Report(consumers []int) *Report {
 		markers, unstable = markers+p.markers, unstable+p.unstable
 	}
 	scattered := r.countKeys(m.loads)
+	r.OrderBy, r.KeylessSpread, r.CustomPartitioner = s.order.OrderBy(), !s.order.Together, s.placement().Custom()
+	switch s.order.By {
+	case order.Key:
+		r.Lacking, r.LackingShare = r.NullKeys, r.NullKeyShare
+	case order.Header:
+		var values Report
+		values.countKeys(m.ordered)
+		r.Lacking, r.LackingShare, r.HeaviestValues = values.NullKeys, values.NullKeyShare, values.HeaviestKeys
+	}
 
 	if missing := r.SampledOffsets - r.SampledRecords - markers; missing*20 > r.SampledOffsets {
 		r.notef("%d %% of the sampled offsets have no record: they were compacted or aborted. Compaction removes most from the heaviest keys, "+
@@ -112,7 +133,7 @@ func (r *Report) countKeys(loads []load) (scattered int) {
 	byHash := map[uint64]int{}
 	for _, l := range loads {
 		if l.null() {
-			r.NullKeys, r.NullKeyShare = r.NullKeys+1, r.NullKeyShare+l.share
+			r.NullKeys, r.NullKeyShare = r.NullKeys+l.records, r.NullKeyShare+l.share
 			continue
 		}
 		i, seen := byHash[l.hash]

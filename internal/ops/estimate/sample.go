@@ -1,10 +1,13 @@
 package estimate
 
 import (
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/kafka/partitioner"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -18,14 +21,17 @@ const (
 // Sample has the keys of some records of each partition of a topic.
 type Sample struct {
 	topic      string
+	order      order.Rule // of lanes
 	partitions []partition
 }
 
 // partition is the sample of one partition.
 type partition struct {
-	rule   fetch.Rule
-	units  []unit
-	byHash map[uint64]int // indexes of units with a key
+	rule    fetch.Rule
+	keys    units
+	values  units // what lanes order by, unless that is the key
+	placed  partitioner.Keys
+	written bool // it has had a record
 
 	retained int64 // offsets from the log start to the last stable offset
 	unstable int64 // offsets above that
@@ -34,6 +40,12 @@ type partition struct {
 	markers  int64 // transaction markers among those
 	bytes    int64 // received from Kafka
 	plain    int64 // of their keys and values, after decompression
+}
+
+// units has the units of one partition.
+type units struct {
+	all    []unit
+	byHash map[uint64]int // indexes of those with a key
 }
 
 // unit is what cannot be divided among consumers: the records of one key in a partition, or one record with a null key.
@@ -57,7 +69,7 @@ func (u *unit) text() string {
 func newSample(topic string, partitions int) *Sample {
 	s := &Sample{topic: topic, partitions: make([]partition, partitions)}
 	for i := range s.partitions {
-		s.partitions[i] = partition{rule: fetch.Rule{Partitions: int32(partitions), Factor: maxFactor}, byHash: map[uint64]int{}}
+		s.partitions[i] = partition{rule: fetch.Rule{Partitions: int32(partitions), Factor: maxFactor}}
 	}
 	return s
 }
@@ -65,17 +77,62 @@ func newSample(topic string, partitions int) *Sample {
 // add counts a record. nil is the null key.
 func (p *partition) add(key []byte, offset int64) {
 	p.records++
-	u := unit{hash: keyrange.Hash(key, offset), size: -1, records: 1}
+	if u := p.keys.add(key, keyrange.Hash(key, offset)); u != nil {
+		u.bucket = p.rule.Bucket(key, offset)
+		p.placed.Add(key)
+	}
+}
+
+// addValue also counts a record by the [order.Rule.Value] of a rule that does not order by key.
+func (p *partition) addValue(rule order.Rule, value []byte, offset int64) {
+	hash := keyrange.Hash(value, offset)
+	if value == nil {
+		hash = uint64(rule.Slot(nil, offset)) << 32
+	}
+	p.values.add(value, hash)
+}
+
+// add returns the record's unit if that is new.
+func (us *units) add(key []byte, hash uint64) *unit {
+	u := unit{hash: hash, size: -1, records: 1}
 	if key != nil {
-		if i, seen := p.byHash[u.hash]; seen {
-			p.units[i].records++
-			return
+		if i, seen := us.byHash[hash]; seen {
+			us.all[i].records++
+			return nil
 		}
-		p.byHash[u.hash] = len(p.units)
+		if us.byHash == nil {
+			us.byHash = make(map[uint64]int)
+		}
+		us.byHash[hash] = len(us.all)
 		u.size, u.prefix = int32(len(key)), string(key[:prefixLength(key)])
 	}
-	u.bucket = p.rule.Bucket(key, offset)
-	p.units = append(p.units, u)
+	us.all = append(us.all, u)
+	return &us.all[len(us.all)-1]
+}
+
+// laneUnits returns what lanes cannot divide. Records that lack the key or header are one unit if they stay in order.
+func (p *partition) laneUnits(rule order.Rule) []unit {
+	all := p.keys.all
+	if rule.By != order.Key {
+		all = p.values.all
+	}
+	if !rule.Together || !slices.ContainsFunc(all, func(u unit) bool { return u.null() }) {
+		return all
+	}
+	rest := slices.DeleteFunc(slices.Clone(all), func(u unit) bool { return u.null() })
+	return append(rest, unit{hash: uint64(rule.Slot(nil, 0)) << 32, size: -1, records: int64(len(all) - len(rest))})
+}
+
+// placement judges the partitioner of the topic.
+func (s *Sample) placement() partitioner.Evidence {
+	keys, written := make([]partitioner.Keys, len(s.partitions)), 0
+	for i := range s.partitions {
+		keys[i] = s.partitions[i].placed
+		if s.partitions[i].written {
+			written = i + 1
+		}
+	}
+	return partitioner.Judge(keys, int32(written))
 }
 
 // prefixLength cuts a long key before a character, not within it.

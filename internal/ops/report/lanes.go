@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	laneservice "github.com/coordinatord/coordinatord/internal/lane/service"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
@@ -17,6 +19,12 @@ func (rep *Reporter) CheckLanes(ctx context.Context, group string) (laneconfig.R
 	if loop == nil {
 		return laneconfig.Report{}, fmt.Errorf("the group is %w: the daemon is starting", httpapi.ErrUnavailable)
 	}
+	var (
+		keys     laneservice.KeyFacts
+		forecast []lane.Finding
+		sampling sync.WaitGroup
+	)
+	sampling.Go(func() { keys, forecast = rep.checkKeys(ctx, group) })
 	findings, unseen, err := rep.parts.Lanes.InspectGroup(ctx, group)
 	if err != nil {
 		return laneconfig.Report{}, unavailable(err)
@@ -30,7 +38,8 @@ func (rep *Reporter) CheckLanes(ctx context.Context, group string) (laneconfig.R
 	if d.Members == 0 && (!checked.Exists || rep.shownFromKafka(group) || rep.runsOnKafka(ctx, group)) {
 		onKafka = rep.checkOnKafka(ctx, group)
 	}
-	findings = append(findings, onKafka.findings...)
+	sampling.Wait()
+	findings = slices.Concat(findings, onKafka.findings, forecast)
 	for _, f := range findings {
 		if d.Options.Force {
 			f = f.Forced()
@@ -42,7 +51,7 @@ func (rep *Reporter) CheckLanes(ctx context.Context, group string) (laneconfig.R
 	d.Notes = append(d.Notes, onKafka.notes...)
 	return laneconfig.Report{
 		Group: *lanesJSON(d), Exists: checked.Exists, OnKafka: onKafka.running, CheckedOnKafka: onKafka.exists,
-		Unseen: slices.Concat(unseen, onKafka.unseen, laneconfig.Habits),
+		Samples: keys.Samples, Unseen: slices.Concat(unseen, onKafka.unseen, keys.Unseen, laneconfig.Habits),
 	}, nil
 }
 

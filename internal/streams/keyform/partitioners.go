@@ -1,10 +1,6 @@
 package keyform
 
-import (
-	"hash/crc32"
-	"hash/fnv"
-	"math"
-)
+import "github.com/coordinatord/coordinatord/internal/kafka/partitioner"
 
 // Hashes finds out whether records were placed by a hash that common clients have besides murmur2. Each takes the whole key, so no
 // application can rely on two keys sharing a partition. The zero value has seen no record. Numbers of partitions must be positive.
@@ -40,11 +36,9 @@ func (h *Hashes) Contradicts(key []byte, partition, partitions int32) bool {
 
 // ruledOut tries librdkafka's CRC-32, and FNV-1a with both of Sarama's ways to drop the sign.
 func ruledOut(key []byte, partition, partitions int32) (set uint8) {
-	h := fnv.New32a()
-	_, _ = h.Write(key) // it cannot fail
-	signed := int64(int32(h.Sum32()))
-	for i, hash := range [...]int64{int64(crc32.ChecksumIEEE(key)), max(signed, -signed), signed & math.MaxInt32} {
-		if hash%int64(partitions) != int64(partition) {
+	hashes := partitioner.HashesOf(key)
+	for i, by := range [...]partitioner.Standard{partitioner.CRC32, partitioner.FNV, partitioner.FNVMasked} {
+		if hashes.Partition(by, partitions) != partition {
 			set |= 1 << i
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/coordinatord/coordinatord/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
 
 // An application runs one instance until its context ends. Returning earlier is a crash.
@@ -95,7 +97,7 @@ func (g *group) history() []call {
 func (g *group) enableLanes(options ...string) {
 	if g.onLanes {
 		g.hasLanes = true
-		g.Command(g.T, append([]string{"lanes", "enable", g.name}, options...)...)
+		g.Command(g.T, append([]string{"lanes", "enable", g.name, testbed.OrderByKey}, options...)...)
 	}
 }
 

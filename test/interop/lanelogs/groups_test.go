@@ -105,7 +105,7 @@ func (r *rig) split(members int, drivers []driver, options ...string) {
 		}
 		g := &group{driver: d, name: r.GroupID(fmt.Sprint(d.client, "-", len(r.groups)))}
 		r.groups = append(r.groups, g)
-		r.lanes(append([]string{"enable", g.name}, options...)...)
+		r.lanes(append([]string{"enable", g.name, testbed.OrderByKey}, options...)...)
 		r.join(g, members)
 	}
 	require.NotEmpty(r.T, r.groups, "-clients leaves this test no client")

@@ -138,7 +138,7 @@ func (r *release) rolling() {
 }
 
 func (r *release) withLanes() {
-	r.Command(r.T, "lanes", "enable", r.group)
+	r.Command(r.T, "lanes", "enable", r.group, testbed.OrderByKey)
 	r.member(daemon, r.first)
 	r.await("the partition is split", func(a *lab.Attempt) { require.Positive(a, r.Metric("coordinatord_lanes")) })
 	r.flows(r.first)

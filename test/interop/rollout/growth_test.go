@@ -186,7 +186,7 @@ func (g *growth) start() {
 
 // park makes a range group that cannot return. No record has the key.
 func (g *growth) park() {
-	g.Command(g.T, "lanes", "enable", g.group)
+	g.Command(g.T, "lanes", "enable", g.group, testbed.OrderByKey)
 	g.start()
 	g.await("a key is parked", func(a *lab.Attempt) {
 		g.Command(a, "keys", "park", "--group", g.group, "--topic", g.first, "--partition", "0", "--key", "none")

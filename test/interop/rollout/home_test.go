@@ -6,6 +6,8 @@ import (
 
 	"github.com/coordinatord/coordinatord/test/lab"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
 
 // membersOnKafka counts the members of Kafka's own group.
@@ -66,7 +68,7 @@ func (d *deployment) awaitStableOnKafka() {
 
 // split gives the group lanes, and more pods than partitions.
 func (d *deployment) split() {
-	d.Command(d.T, "lanes", "enable", d.group)
+	d.Command(d.T, "lanes", "enable", d.group, testbed.OrderByKey)
 	d.scale(daemon, partitions+1)
 	d.await("a partition is split", func(a *lab.Attempt) {
 		var lanes struct {

@@ -35,7 +35,7 @@ func (d *deployment) startNeighbour() string {
 	name, ctx := d.group+"-neighbour", d.T.Context()
 	groups, err := d.DaemonAdmin().DescribeGroups(ctx, d.group)
 	require.NoError(d.T, err)
-	d.Command(d.T, "lanes", "enable", name)
+	d.Command(d.T, "lanes", "enable", name, testbed.OrderByKey)
 	for _, m := range groups[d.group].Members {
 		client := testbed.NewClient(d.T, d.bootstrap(daemon), kgo.ClientID(m.ClientID), kgo.ConsumerGroup(name), kgo.ConsumeTopics(d.Topic))
 		go func() {

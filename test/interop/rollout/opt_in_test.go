@@ -8,6 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/test/lab"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
 
 func TestOptIn(t *testing.T) {
@@ -31,7 +33,7 @@ func optIn(d *deployment) {
 	ctx, cancel := context.WithTimeout(d.T.Context(), *patience)
 	defer cancel()
 	entered := d.watchPhase(ctx, home.TakingOver)
-	d.Command(d.T, "lanes", "enable", d.group)
+	d.Command(d.T, "lanes", "enable", d.group, testbed.OrderByKey)
 	require.NoError(d.T, <-entered)
 	frozen, other := d.pods.Running[0], d.pods.Running[1]
 	require.NoError(d.T, frozen.Signal(syscall.SIGSTOP))

@@ -325,7 +325,7 @@ func parkAfterRestart(g *quietGroup) {
 	g.Produce(g.Direct, []*kgo.Record{{Key: []byte("bad")}})
 	began := g.runAcrossRestart()
 	require.Equal(g.T, began, g.resumptionAfter(func() {
-		g.Command(g.T, "lanes", "enable", g.name)
+		g.Command(g.T, "lanes", "enable", g.name, testbed.OrderByKey)
 		g.Command(g.T, "keys", "park", "--group", g.name, "--topic", g.Topic, "--partition", "0", "--offset", "0")
 	}))
 }

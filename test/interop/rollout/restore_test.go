@@ -188,7 +188,7 @@ func TestRestoredBrokers(t *testing.T) {
 		}
 	})
 	for _, bed := range []*testbed.Bed{watching, away} {
-		bed.Await("the group has lanes", func(c *assert.CollectT) { bed.Command(c, "lanes", "enable", bed.GroupID("lanes")) })
+		bed.Await("the group has lanes", func(c *assert.CollectT) { bed.Command(c, "lanes", "enable", bed.GroupID("lanes"), testbed.OrderByKey) })
 	}
 	produce(copiedRecords, lostRecords)
 	each(func(g *reader) {

@@ -86,7 +86,7 @@ func (d *deployment) awaitGuardedNow() (assertStayed func()) {
 func (d *deployment) park() (retry func()) {
 	d.arrive()
 	key := []string{"--group", d.group, "--partition", "0", "--key", keyOf(0, 0)}
-	d.Command(d.T, "lanes", "enable", d.group)
+	d.Command(d.T, "lanes", "enable", d.group, testbed.OrderByKey)
 	d.await("the key is parked", func(a *lab.Attempt) { d.Command(a, append([]string{"keys", "park"}, key...)...) })
 	d.awaitProgress()
 	return func() {

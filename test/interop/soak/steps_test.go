@@ -210,7 +210,7 @@ func (g *group) leaveParked() {
 
 func (g *group) enableLanes() {
 	g.lanes = true
-	g.command("lanes", "enable", g.name)
+	g.command("lanes", "enable", g.name, testbed.OrderByKey)
 	g.resize(max(len(g.pods.Running), min(3, g.maxPods())))
 }
 
@@ -237,7 +237,7 @@ func (g *group) park() {
 	if *control {
 		return
 	}
-	g.command("lanes", "enable", g.name)
+	g.command("lanes", "enable", g.name, testbed.OrderByKey)
 	g.await("the key is parked", func(a *lab.Attempt) {
 		parked := g.describe(a).Parked
 		if len(parked) == 0 {
@@ -343,7 +343,7 @@ func (g *group) deleteGroup() {
 		g.deletion.takes += time.Duration(len(log)) * g.handlerTime()
 	}
 	if g.lanes {
-		g.command("lanes", "enable", g.name)
+		g.command("lanes", "enable", g.name, testbed.OrderByKey)
 	}
 }
 

@@ -129,6 +129,7 @@ func truncated(d *deployment) {
 func grown(d *deployment) {
 	const partitions = 104
 	d.begin()
+	d.must("lanes", "enable", d.group, testbed.OrderByKey)
 	d.parkBad()
 	updated, err := d.Admin().UpdatePartitions(d.T.Context(), partitions, d.Topic)
 	require.NoError(d.T, err)

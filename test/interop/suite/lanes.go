@@ -300,6 +300,7 @@ func (s *laneGroup) drainLanes(ctx context.Context) error {
 func (s *laneGroup) switchLanes(ctx context.Context, verb string) error {
 	if verb == "enable" {
 		s.history.enabled = member.Monotonic()
+		return s.command(ctx, owner, "lanes", verb, s.group, "--order-by=key") // the feeder chooses partitions
 	}
 	return s.command(ctx, owner, "lanes", verb, s.group)
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// OrderByKey is the flag of lanes enable that a group needs if its test chooses the partitions of keys itself.
+const OrderByKey = "--order-by=key"
+
 // Configure sets a config of the topic.
 func (b *Bed) Configure(name, value string) {
 	b.T.Helper()
