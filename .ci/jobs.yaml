@@ -246,6 +246,11 @@ targets:
       - {name: quick-lane-logs, tier: gate, with: INTEROP=quick, shared: true, tools: *kafka}
       - {tier: full, parts: [TestTable]}
       - {name: interop-old-logs, tier: full, with: ROWS=TestTable INTEROP_KAFKA=3.7.2, tools: *kafka}
+  - name: interop-order ## part: five clients under each order of lanes, which changes while they run; topics without keys, and with chosen partitions (ROWS=TestRules/franz; DAEMON: another binary)
+    tools: *clients
+    dir: test/interop
+    run: suite -parallel 3 -timeout 30m ./order -daemon "$DAEMON" -run "$ROWS"
+    jobs: [{tier: full}]
   - name: interop-lane-producers ## part: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries (INTEROP=quick: the Go libraries, one round)
     tools: *clients
     dir: test/interop

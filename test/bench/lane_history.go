@@ -37,6 +37,7 @@ type startedMember struct {
 // history has the records and handler calls of one group. Methods that do not lock are for the time after its members have stopped.
 type history struct {
 	members []startedMember
+	orders  []oracle.Order // nil: by key
 
 	mu      sync.Mutex
 	records []sentRecord // in the order of sending, which is that of each key
@@ -84,7 +85,7 @@ func (h *history) delay() time.Duration {
 
 // judge shows the oracle the records as one partition, since the members' partition numbers may be those of lanes.
 func (h *history) judge() *oracle.Verdict {
-	evidence := oracle.Evidence{Keys: map[int32][]*string{}, Unit: time.Nanosecond}
+	evidence := oracle.Evidence{Keys: map[int32][]*string{}, Orders: h.orders, Unit: time.Nanosecond}
 	for i := range h.records {
 		evidence.Keys[0] = append(evidence.Keys[0], &h.records[i].key)
 	}

@@ -39,6 +39,7 @@ type trial struct {
 	extraCost  func(key string) time.Duration // may be nil; franz-go only
 	costOf     func(key int) time.Duration    // below a second, in place of the member's cost; may be nil; Java and librdkafka only
 	place      func(key int) int32            // the partition of a key; nil: by its hash
+	invoices   bool                           // its records have the header of invoiceOf
 	others     []*trial                       // further groups on its topic, which run and end with it; franz-go only
 
 	history
@@ -139,7 +140,8 @@ func (t *trial) write(n int, nextKey func() int) {
 	for range n {
 		key := nextKey()
 		value := make([]byte, cmp.Or(t.valueBytes, backlogValue))
-		copy(value, fmt.Sprintf("%0*d", indexDigits, t.send(keyName(key), now)))
+		index := t.send(keyName(key), now)
+		copy(value, fmt.Sprintf("%0*d", indexDigits, index))
 		if t.costOf != nil {
 			copy(value[indexDigits:], fmt.Sprintf("%06d", t.costOf(key).Microseconds()))
 		}
@@ -147,6 +149,9 @@ func (t *trial) write(n int, nextKey func() int) {
 			o.send(keyName(key), now)
 		}
 		r := kgo.KeySliceRecord([]byte(keyName(key)), value)
+		if t.invoices {
+			r.Headers = []kgo.RecordHeader{{Key: invoiceHeader, Value: []byte(invoiceOf(index))}}
+		}
 		if t.place != nil {
 			r.Partition = t.place(key)
 		}

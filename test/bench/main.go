@@ -66,6 +66,8 @@ var laneLoads = []measurement{
 	{"lane-sink", laneSink},
 	{"lane-busy-librdkafka", onLanes(librdkafka, laneBusy)},
 	{"lane-giant-librdkafka", onLanes(librdkafka, laneGiant)},
+	{"lane-order-java", onLanes(java, laneOrder)},
+	{"lane-order-librdkafka", onLanes(librdkafka, laneOrder)},
 	{"lane-unequal", onLanes(franz, laneUnequal)},
 	{"lane-hot", onLanes(franz, laneHot)},
 	{"lane-hot-java", onLanes(java, laneHot)},

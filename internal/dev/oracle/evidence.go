@@ -12,6 +12,8 @@ type Evidence struct {
 	Unit         time.Duration // the unit of the instants, for messages; 0: they only give an order
 	// Closed are members that may each have committed and dropped one record when they were closed, as kcat does.
 	Closed []string
+	// Orders replaces the order by key, for a group with another rule. Each call must lie in the span of one at least.
+	Orders []Order
 	// Positions is nil unless all members read whole partitions.
 	Positions *Positions
 

@@ -6,7 +6,7 @@
 //   - A record begins under the newest lease of its key, or a later one.
 //   - Each record is processed, and again only for a known cause.
 //
-// [Positions] adds the rules of whole partitions.
+// [Positions] adds the rules of whole partitions, and an [Order] puts something else in the place of the key.
 //
 // The demo is part of the daemon's binary, so this package must not depend on the test harness.
 package oracle
@@ -34,8 +34,12 @@ func (e *Evidence) Judge() *Verdict {
 	slices.SortStableFunc(calls, func(a, b HandlerCall) int { return cmp.Compare(a.Begun, b.Begun) })
 	first := e.firstEnds(calls)
 	e.checkLoss(v, calls, first)
-	e.checkOrder(v, calls, first)
-	e.checkKeys(v, calls)
+	if e.Orders == nil {
+		e.checkOrder(v, calls, first)
+		e.checkKeys(v, calls)
+	} else {
+		e.checkOrders(v, calls, first)
+	}
 	e.checkRepetition(v, calls)
 	if e.Positions != nil {
 		e.Positions.check(v, calls)

@@ -48,6 +48,14 @@ func TestEvidence(t *testing.T) {
 		"a repeat without a commit": {play: func(s *story) { s.handle("a", 0, 0, 0, 2) }},
 		"a lost record":             {play: func(s *story) { s.handle("a", 0, 2) }, broken: oracle.Gap, missing: 1},
 		"an aborted record":         {play: func(s *story) { s.handle("a", 0, 0, 1, 2) }, broken: oracle.Foreign},
+		"a reversal without an order": {play: func(s *story) {
+			s.orders = []orderSpan{{always[0], noOrder}}
+			s.handle("a", 0, 2, 0)
+		}},
+		"a reversal after that order has ended": {broken: oracle.Gap, play: func(s *story) {
+			s.orders = []orderSpan{{oracle.Span{To: 50}, noOrder}, {always[0], byInvoice}}
+			s.handle("a", 100, 2, 0)
+		}},
 		"a skipped record": {play: func(s *story) {
 			s.skip(record{storyKey, 0})
 			s.handle("a", 0, 2)

@@ -37,6 +37,7 @@ type group struct {
 	side       side
 	topics     []string
 	lanes      bool
+	order      string // of its lanes
 	parked     string // a key; "": none
 	leftParked string // the key that was parked at the last rollback
 
@@ -51,7 +52,7 @@ func newGroup(t *testing.T, r *run, app application) *group {
 	if app.driver == java { // One group covers the three protocols over three seeds.
 		app.protocol = []string{eager, cooperative, consumer}[*seed%3]
 	}
-	g := &group{application: app, run: r, history: newHistory(), random: newRand(app.name), side: app.origin, topics: []string{app.topic}}
+	g := &group{application: app, run: r, history: newHistory(), random: newRand(app.name), side: app.origin, order: byKey, topics: []string{app.topic}}
 	watch := pods.Watch{Timeline: &g.Timeline, Verbatim: true, Line: func(p *pods.Pod, line member.Line) { g.history.add(p.Name, line, g.handlerTime()) }}
 	if app.exactlyOnce() {
 		watch.Hold = time.Second
@@ -156,6 +157,7 @@ type description struct {
 	Parked []parkedKey
 	Lanes  struct {
 		Split int `json:"split_partitions"`
+		Order string
 	}
 }
 

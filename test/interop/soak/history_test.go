@@ -27,6 +27,7 @@ type history struct {
 	outputs     []*call          // whose offsets are not known yet
 	skipped     map[record]bool
 	resets      []reset
+	orders      []orderSpan
 	parks       map[string]*periods // by key
 }
 
@@ -237,7 +238,7 @@ func (h *history) evidence(logs map[partition][]record) (*oracle.Evidence, map[*
 			}
 		}
 	}
-	e := &oracle.Evidence{Keys: map[int32][]*string{0: all}, Unit: time.Microsecond}
+	e := &oracle.Evidence{Keys: map[int32][]*string{0: all}, Orders: h.ordersFor(all), Unit: time.Microsecond}
 	callOf := map[*string]*call{}
 	for _, c := range h.calls {
 		if h.skipped[c.record] {

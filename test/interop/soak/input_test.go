@@ -129,7 +129,9 @@ func (in *input) next(round int, topics ...string) (records []*kgo.Record) {
 		for range recordsAtOnce {
 			n := in.written[p]
 			in.written[p]++
-			records = append(records, &kgo.Record{Topic: topic, Partition: p.number, Key: []byte(p.key(n)), Value: fmt.Append(nil, p.key(n), "/", n)})
+			records = append(records, &kgo.Record{
+				Topic: topic, Partition: p.number, Key: []byte(p.key(n)), Value: fmt.Append(nil, p.key(n), "/", n), Headers: headersOf(p.key(n)),
+			})
 		}
 	}
 	return records

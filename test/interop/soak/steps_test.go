@@ -41,12 +41,13 @@ func (g *group) nextStep() step {
 		{"disable lanes", 1, mayHaveLanes && g.lanes && g.parked == "", g.disableLanes},
 		{"disable lanes by force", 1, mayHaveLanes && g.lanes && mayRepeat, g.forceLanesOff},
 		{"limit the rate", 2, mayHaveLanes && g.lanes, g.limitRate},
-		{"park", 3, mayHaveLanes && g.parked == "", g.park},
+		{"park", 3, mayHaveLanes && g.parked == "" && g.order == byKey, g.park},
 		{"retry", 3, g.parked != "", g.retry},
 		{"skip", 3, g.parked != "", g.skip},
 		{"scale to zero", 1, true, g.whileStopped(func() { time.Sleep(seconds(g.random, 1, 30)) })},
 		{"reset", 2, mayRepeat && !g.readsView, g.whileStopped(g.replay)},
 		{"delete", 1, mayLoseOffsets && g.parked == "", g.whileStopped(g.deleteGroup)},
+		{"change the order", 3, mayHaveLanes && g.lanes && g.parked == "" && mayRepeat, g.drawOrder}, // an output has no time of handling
 		{"export", 1, mayHaveLanes && g.parked == "", g.export},
 		{"import", 3, g.side == kafka && !g.staysOnKafka(), g.whileStopped(g.importOffsets)},
 	} {
@@ -99,6 +100,9 @@ func (g *group) settle() {
 	if !g.lanes || g.side == kafka || *control {
 		g.awaitWork(min(len(g.pods.Running), int(initialPartitions[g.topic])))
 		return
+	}
+	if g.order == byInvoice { // It has too few values for all members.
+		g.changeOrder(byKey)
 	}
 	g.awaitWork(len(g.pods.Running))
 	g.resize(1)
@@ -210,7 +214,7 @@ func (g *group) leaveParked() {
 
 func (g *group) enableLanes() {
 	g.lanes = true
-	g.command("lanes", "enable", g.name, testbed.OrderByKey)
+	g.command(g.enableCommand()...)
 	g.resize(max(len(g.pods.Running), min(3, g.maxPods())))
 }
 
@@ -237,7 +241,7 @@ func (g *group) park() {
 	if *control {
 		return
 	}
-	g.command("lanes", "enable", g.name, testbed.OrderByKey)
+	g.command(g.enableCommand()...)
 	g.await("the key is parked", func(a *lab.Attempt) {
 		parked := g.describe(a).Parked
 		if len(parked) == 0 {
@@ -343,7 +347,7 @@ func (g *group) deleteGroup() {
 		g.deletion.takes += time.Duration(len(log)) * g.handlerTime()
 	}
 	if g.lanes {
-		g.command("lanes", "enable", g.name, testbed.OrderByKey)
+		g.command(g.enableCommand()...)
 	}
 }
 

@@ -18,6 +18,8 @@ import org.springframework.util.backoff.FixedBackOff;
 
 /** Interop driver of Spring Kafka's listener container, with its default commits and an endless back-off. It prints no commits. */
 public final class Listener {
+  private static final long HANDLER_MS = Long.parseLong(System.getenv().getOrDefault("INTEROP_HANDLER_MS", "0"));
+
   public static void main(String[] argv) {
     Lines.Args a = Lines.parse(argv);
     // Spring logs a stack trace for each attempt.
@@ -36,6 +38,11 @@ public final class Listener {
     properties.setMessageListener((MessageListener<String, String>) r -> {
       if (Fault.fails(r)) {
         throw new IllegalArgumentException("a bad record");
+      }
+      try {
+        Thread.sleep(HANDLER_MS);
+      } catch (InterruptedException e) {
+        throw new IllegalStateException(e);
       }
       Lines.record(r.topic(), r.partition(), r.offset(), r.key());
     });

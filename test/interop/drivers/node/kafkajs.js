@@ -38,6 +38,8 @@ const failIfBad = async ({ topic, partition }, { offset, value }) => {
   throw new Error('a bad record')
 }
 
+const handlerMs = Number(process.env.INTEROP_HANDLER_MS ?? 0)
+
 // How to reach brokers that have TLS and ask for a password.
 const { INTEROP_CA: ca, INTEROP_USER: username, INTEROP_PASSWORD: password } = process.env
 const login = ca ? { ssl: { ca: [fs.readFileSync(ca, 'utf8')] }, sasl: { mechanism: 'plain', username, password } } : {}
@@ -90,6 +92,7 @@ const run = async () => {
       let last = -1
       for (const m of batch.messages) {
         if (!isRunning() || isStale()) break
+        if (handlerMs) await new Promise(resolve => setTimeout(resolve, handlerMs))
         if (fault) await failIfBad(batch, m)
         emit({
           event: 'record',
