@@ -67,7 +67,7 @@ topic, joins no group, and writes nothing. The output shows keys.`,
 			}
 			report := sample.Report(consumers)
 			if rule.By == order.Header && report.Lacking == report.SampledRecords {
-				return fmt.Errorf("none of the %d newest records of %s has the %s; names are case-sensitive", report.SampledRecords, topic, orderedBy(rule))
+				return fmt.Errorf("none of the %d newest records of %s has the %s; names are case-sensitive", report.SampledRecords, topic, orderedPart(rule))
 			}
 			if c.output == formatJSON {
 				return a.printJSON(report)

@@ -28,7 +28,7 @@ func (a *app) printEstimate(r *estimate.Report, rule order.Rule) error {
 	}
 	heading, column, heaviest := "Heaviest keys", "KEY", r.HeaviestKeys
 	if rule.By == order.Header {
-		heading, column, heaviest = "Heaviest values of the "+orderedBy(rule), "VALUE", r.HeaviestValues
+		heading, column, heaviest = "Heaviest values of the "+orderedPart(rule), "VALUE", r.HeaviestValues
 	}
 	if len(heaviest) > 0 {
 		if _, err := fmt.Fprintf(a.stdout, "\n%s:\n", heading); err != nil {
@@ -90,7 +90,7 @@ func orderLines(r *estimate.Report, rule order.Rule) (lines []string) {
 			"A group gets lanes on this topic only with an explicit --order-by.")
 	}
 	if r.Lacking > 0 {
-		lines = append(lines, fmt.Sprintf("%d records (%s) have no %s.%s", r.Lacking, percentage(r.LackingShare), orderedBy(rule), keylessAdvice(rule, true)))
+		lines = append(lines, fmt.Sprintf("%d records (%s) have no %s.%s", r.Lacking, percentage(r.LackingShare), orderedPart(rule), keylessAdvice(rule, true)))
 	}
 	s := r.SpeedUps[len(r.SpeedUps)-1]
 	limits, heaviest := "The heaviest key limits", r.HeaviestKeys

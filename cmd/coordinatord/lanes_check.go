@@ -96,14 +96,14 @@ func (r *laneReport) sampleLines() string {
 	var b strings.Builder
 	rule := r.Chosen().Order()
 	for _, s := range r.Samples {
-		line := fmt.Sprintf("%d of the %d newest records of %s have no %s.", s.Lacking, s.Records, s.Topic, orderedBy(rule))
+		line := fmt.Sprintf("%d of the %d newest records of %s have no %s.", s.Lacking, s.Records, s.Topic, orderedPart(rule))
 		b.WriteString(prefixed("sample: ", line+keylessAdvice(rule, s.Lacking > 0)) + "\n")
 	}
 	return b.String()
 }
 
-// orderedBy names the part of a record that a rule other than none orders by.
-func orderedBy(rule order.Rule) string {
+// orderedPart names the part of a record that a rule other than none orders by.
+func orderedPart(rule order.Rule) string {
 	if rule.By == order.Header {
 		return "header " + strconv.Quote(rule.Header)
 	}
