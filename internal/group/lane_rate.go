@@ -5,7 +5,6 @@ import (
 	"math"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
-	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // MaxRate returns the records a second to which a group is limited; 0 if it is not. It works on any node.
@@ -21,16 +20,6 @@ const workersAndRate = "the group has workers, whose fetches --max-rate cannot l
 
 // rateEndsOnKafka warns of a return to Kafka.
 const rateEndsOnKafka = "--max-rate does not hold on Kafka: its consumers get records there as fast as they take them"
-
-// hasWorkers takes a group that may be nil.
-func hasWorkers(im *image.Group) bool {
-	for i := 0; im != nil && i < len(im.Members); i++ {
-		if im.IsWorker(i) {
-			return true
-		}
-	}
-	return false
-}
 
 // describeRate says what a limit does to a group, and lowers the number of consumers that it can use.
 func (m *Machine) describeRate(d *event.LaneDescription) {

@@ -80,7 +80,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = lane.OptionTooEarly
 	case next.Mode.Enabled() && why != "":
 		refusal.Message = why
-	case next.MaxRate > 0 && m.lanesOnIn(name, next.Mode) && hasWorkers(group.Image):
+	case next.MaxRate > 0 && m.lanesOnIn(name, next.Mode) && group.Image.HasWorkers():
 		refusal.Message = workersAndRate
 	case m.whyNotOrdered(name, current, next) != "":
 		refusal.Message = m.whyNotOrdered(name, current, next)

@@ -52,6 +52,8 @@ func (s *LaneState) OrderStep(group string) OrderStep {
 // Order returns the rule by which an operator's key is to be found: that of the group's lanes, or of its next ones if it has none.
 func (s *LaneState) Order(group string) order.Rule {
 	switch im := s.leader.Durable.Group(group); {
+	case !s.ConfiguredMode(group).Enabled() && im.SplitPartitions() == nil && !im.HasParks():
+		return order.Rule{}
 	case im == nil:
 		return s.Options(group).Order()
 	case im.CanLevelLanes():
