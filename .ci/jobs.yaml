@@ -292,6 +292,11 @@ targets:
     dir: test/interop
     run: suite -parallel 9 -timeout 20m ./maxrate
     jobs: [{tier: full}]
+  - name: interop-pause ## part: running groups of each client and protocol are paused, resumed and reset, whole and on lanes
+    tools: *clients
+    dir: test/interop
+    run: suite -parallel 6 -timeout 30m ./pause
+    jobs: [{tier: full}]
   - name: interop-lag ## part: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
     tools: *clients
     dir: test/interop

@@ -23,9 +23,10 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps
 func (a *app) groupsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "groups",
-		Short: "List, describe, delete, reset, import and export consumer groups",
+		Short: "List, describe, pause, reset, delete, import and export groups",
 	}
-	return a.parentCommand(cmd, a.groupsListCommand(), a.groupsDescribeCommand(), a.groupsDeleteCommand(), a.groupsResetCommand(), a.groupsImportCommand(), a.groupsExportCommand())
+	return a.parentCommand(cmd, a.groupsListCommand(), a.groupsDescribeCommand(), a.groupsPauseCommand(), a.groupsResumeCommand(),
+		a.groupsDeleteCommand(), a.groupsResetCommand(), a.groupsImportCommand(), a.groupsExportCommand())
 }
 
 // atLeastOneGroup refuses a command line that names no group.
@@ -79,6 +80,9 @@ func (a *app) groupsListCommand() *cobra.Command {
 					g.Reason = "" // the same for all such groups
 				}
 				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns, recordsText(&g.RecordLag), ageText(&g.RecordLag), g.Home, g.Phase, g.Reason)
+				if g.Pause != nil {
+					fmt.Fprintf(&parked, "note: %s is paused %s\n", printable(g.Group), printable(g.Pause.Text()))
+				}
 				if g.ParkedRecords > 0 {
 					fmt.Fprintf(&parked, "note: %s also has %s; see keys list\n", printable(g.Group), plural(int(g.ParkedRecords), "parked record"))
 				}

@@ -253,7 +253,8 @@ func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group s
 	if f.flag != exportFlag {
 		return f.importOne(ctx, copier, group)
 	}
-	keys, err := (&laneClient{&f.clientFlags, copier.From.Client.Client}).parkedKeys(ctx, group)
+	daemon := &laneClient{&f.clientFlags, copier.From.Client.Client}
+	keys, err := daemon.parkedKeys(ctx, group)
 	if err != nil {
 		return migrate.Copied{Group: group, Partitions: []migrate.CopiedPartition{}}, err
 	}
@@ -267,7 +268,8 @@ func (f *copyFlags) copyOne(ctx context.Context, copier *migrate.Copier, group s
 		return allowRepeats(keys.Spread, f.force || !f.execute)
 	}
 	report, err := export.Copy(ctx, group)
-	(&laneClient{&f.clientFlags, copier.From.Client.Client}).warnOfRate(ctx, &report)
+	daemon.warnOfRate(ctx, &report)
+	daemon.warnOfPause(ctx, &report)
 	return report, err
 }
 

@@ -64,7 +64,7 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 		number = "?"
 	}
 	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %s, %s, %s %s, lag %d%s\n%s%s", printable(g.Group), g.State,
-		generation, number, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag), homeLine(g.GroupHome)+scalingLine(g.Scaling)); err != nil {
+		generation, number, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag), homeLine(g.GroupHome)+scalingLine(g.Scaling)+pauseLine(g.Pause)); err != nil {
 		return err
 	}
 	if g.Streams != nil {

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -25,36 +27,39 @@ type resetFlags struct {
 	toEarliest, toLatest bool
 	toOffset, shiftBy    int64
 	toDatetime           string
+	byDuration           string
+	at                   time.Time // the time that one of those two names; zero: neither is given
 
-	execute, dryRun, force bool
+	execute, dryRun, force, running bool
 }
 
 // The targets, of which exactly one is given.
-var resetTargets = []string{"to-earliest", "to-latest", "to-offset", "to-datetime", "shift-by"}
+var resetTargets = []string{"to-earliest", "to-latest", "to-offset", "to-datetime", "by-duration", "shift-by"}
 
 func (a *app) groupsResetCommand() *cobra.Command {
 	var f resetFlags
 	cmd := &cobra.Command{
 		Use:   "reset-offsets GROUP (--topic T... | --all-topics) --to-...",
-		Short: "Reset the committed offsets of a group that has no members",
+		Short: "Reset the committed offsets of a stopped or a running group",
 		Long: `Shows the new offsets, and commits them with --execute. A target outside the log
-is clamped to its start or end. A group that has members is refused: their next
-commit would undo the reset. A parked key goes back with the others, but never
+is clamped to its start or end. A parked key goes back with the others, but never
 forward: only keys skip drops its records.
+
+A group that has members needs --running. It is then paused, reset and resumed, and
+no member restarts. If the command fails or dies, the group resumes too. One that
+was paused before stays paused.
 
 With lanes or workers, keys can be at different offsets, and CURRENT is the lowest.
 A reset moves them all, so one that passes a bad record repeats the other keys. The
 command says how many records repeat, and needs --force unless it is a replay:
 --to-earliest, or an offset or a time below all keys that are not parked.`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return usagef("expected exactly one GROUP")
-			}
-			return nil
-		},
+		Args: oneGroup,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			if err := f.check(cmd); err != nil {
 				return err
+			}
+			if f.running && f.execute && a.sources["timeout"] == 0 {
+				f.timeout = releaseTimeout
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
 			defer cancel()
@@ -68,18 +73,20 @@ command says how many records repeat, and needs --force unless it is a replay:
 	fs.BoolVar(&f.toLatest, "to-latest", false, "to the log end offset")
 	fs.Int64Var(&f.toOffset, "to-offset", 0, "to this offset")
 	fs.StringVar(&f.toDatetime, "to-datetime", "", "to the first record at or after this time, such as 2026-01-31T15:04:05Z")
+	fs.StringVar(&f.byDuration, "by-duration", "", "to the first record of this much time before now, such as 2h or PT2H")
 	fs.Int64Var(&f.shiftBy, "shift-by", 0, "by this many offsets from the committed one; a negative number rewinds")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the new offsets")
-	forceFlag(cmd, &f.force, "reset although keys that are ahead would repeat records")
-	for _, name := range append([]string{"topic", "all-topics", "dry-run", "execute"}, resetTargets...) {
+	fs.BoolVar(&f.running, "running", false, "pause the group for the reset, and resume it; --timeout is then 1m by default")
+	forceFlag(cmd, &f.force, "reset although keys that are ahead would repeat records, or a pause would lose a position")
+	for _, name := range append([]string{"topic", "all-topics", "dry-run", "execute", "running"}, resetTargets...) {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 	f.kafkaFlags(cmd)
 	return cmd
 }
 
-func (f *resetFlags) check(cmd *cobra.Command) error {
+func (f *resetFlags) check(cmd *cobra.Command) (err error) {
 	var given []string
 	for _, name := range resetTargets {
 		if cmd.Flags().Changed(name) {
@@ -104,10 +111,11 @@ func (f *resetFlags) check(cmd *cobra.Command) error {
 	case cmd.Flags().Changed("to-latest") && !f.toLatest:
 		return usagef("--to-latest: cannot be false; omit the flag instead")
 	case cmd.Flags().Changed("to-datetime"):
-		_, err := parseTime(f.toDatetime)
-		return err
+		f.at, err = parseTime(f.toDatetime)
+	case cmd.Flags().Changed("by-duration"):
+		f.at, err = parseAgo(f.byDuration, time.Now())
 	}
-	return nil
+	return err
 }
 
 // move is one partition's change.
@@ -132,6 +140,10 @@ type resetReport struct {
 	Group    string `json:"group"`
 	Executed bool   `json:"executed"`
 	Moves    []move `json:"moves"`
+	Paused   bool   `json:"paused,omitempty"` // the group was paused before, and stays so
+
+	spared int // parked keys that stay below their new offsets
+	uneven unevenReset
 }
 
 func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Command, group string) error {
@@ -140,40 +152,77 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 		return err
 	}
 	defer client.Close()
-	admin := kadm.NewClient(client)
-	if err := f.refuseMembers(ctx, client, group); err != nil {
+	running, err := f.isRunning(ctx, client, group)
+	if err != nil {
 		return err
 	}
+	var report resetReport
+	reset := func() (err error) {
+		if report, err = f.planReset(ctx, client, cmd, group); err != nil || !f.execute {
+			return err
+		}
+		return commitMoves(ctx, kadm.NewClient(client), group, report.Moves)
+	}
+	if running && f.execute {
+		if _, err := f.planReset(ctx, client, cmd, group); err != nil {
+			return err
+		}
+		var staysPaused bool
+		staysPaused, err = a.whilePaused(ctx, &laneClient{&f.clientFlags, client}, group, f.force, reset)
+		report.Paused = staysPaused
+	} else {
+		err = reset()
+	}
+	if err != nil {
+		return err
+	}
+	return a.printReset(f, &report, running)
+}
+
+// isRunning reports whether a group has members, which is an error without --running.
+func (f *resetFlags) isRunning(ctx context.Context, client *kgo.Client, group string) (bool, error) {
+	err := f.refuseMembers(ctx, client, group)
+	switch _, hasMembers := errors.AsType[membersError](err); {
+	case hasMembers && f.running:
+		return true, nil
+	case hasMembers:
+		return true, fmt.Errorf("%w; or add --running, which pauses them", err)
+	}
+	return false, err
+}
+
+// planReset computes the moves from the present offsets.
+func (f *resetFlags) planReset(ctx context.Context, client *kgo.Client, cmd *cobra.Command, group string) (r resetReport, err error) {
+	admin := kadm.NewClient(client)
 	current, err := admin.FetchOffsets(ctx, group)
 	if err != nil {
-		return fmt.Errorf("cannot fetch the offsets of group %s: %w", printable(group), rootCause(err))
+		return r, fmt.Errorf("cannot fetch the offsets of group %s: %w", printable(group), rootCause(err))
 	}
 	wanted, err := f.partitions(ctx, admin, group, current)
 	if err != nil {
-		return err
+		return r, err
 	}
 	moves, err := f.plan(ctx, admin, cmd, wanted, current)
 	if err != nil {
-		return err
+		return r, err
 	}
 	keys, err := f.readKeys(ctx, &laneClient{&f.clientFlags, client}, group)
 	if err != nil {
-		return err
+		return r, err
 	}
-	spared, uneven := noteSpared(moves, keys.Keys), noteRepeats(moves, &keys, f.intent(cmd))
-	if uneven.unasked > 0 && f.execute && !f.force {
-		return fmt.Errorf("group %s: %s. To reset all keys, add --force", printable(group), uneven.repeatsText(group))
+	r = resetReport{Group: group, Executed: f.execute, Moves: moves, spared: noteSpared(moves, keys.Keys), uneven: noteRepeats(moves, &keys, f.intent(cmd))}
+	if r.uneven.unasked > 0 && f.execute && !f.force {
+		return r, fmt.Errorf("group %s: %s. To reset all keys, add --force", printable(group), r.uneven.repeatsText(group))
 	}
-	if f.execute {
-		if err := commitMoves(ctx, admin, group, moves); err != nil {
-			return err
-		}
-	}
+	return r, nil
+}
+
+func (a *app) printReset(f *resetFlags, r *resetReport, running bool) (err error) {
 	if f.output == formatJSON {
-		return a.printJSON(resetReport{group, f.execute, moves})
+		return a.printJSON(r)
 	}
 	t := table{heading: []string{"TOPIC", "PARTITION", "CURRENT", "NEW", "LOG-START", "LOG-END", "NOTE"}}
-	for _, m := range moves {
+	for _, m := range r.Moves {
 		from := "-"
 		if m.Current != nil {
 			from = strconv.FormatInt(*m.Current, 10)
@@ -183,17 +232,25 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	if err := a.printTable(&t); err != nil {
 		return err
 	}
-	if spared > 0 {
-		fmt.Fprintln(a.stdout, prefixed("note: ", sparedText(spared)))
+	if r.spared > 0 {
+		fmt.Fprintln(a.stdout, prefixed("note: ", sparedText(r.spared)))
 	}
-	for _, note := range uneven.notes(group, !f.execute && !f.force) {
+	for _, note := range r.uneven.notes(r.Group, !f.execute && !f.force) {
 		fmt.Fprintln(a.stdout, prefixed("note: ", note))
 	}
-	if !f.execute {
+	switch {
+	case !f.execute:
 		_, err = fmt.Fprintln(a.stdout, "Nothing has been changed; add --execute to apply.")
+	case r.Paused:
+		_, err = fmt.Fprintln(a.stdout, "The group stays paused. After groups resume, its members go on at the new offsets.")
+	case running:
+		_, err = fmt.Fprintln(a.stdout, "The members go on at the new offsets.")
 	}
 	return err
 }
+
+// membersError refuses a group that has members.
+type membersError struct{ error }
 
 // refuseMembers returns an error for a group that has members.
 func (c *clientFlags) refuseMembers(ctx context.Context, client *kgo.Client, group string) error {
@@ -204,7 +261,8 @@ func (c *clientFlags) refuseMembers(ctx context.Context, client *kgo.Client, gro
 	case err != nil:
 		return fmt.Errorf("cannot describe group %s: %w", printable(group), c.explain(err))
 	case g.InUse():
-		return fmt.Errorf("group %s has %s (%s): stop its members first, or their next commit would undo the change", printable(group), plural(g.Members, "member"), g.State)
+		return membersError{fmt.Errorf("group %s has %s (%s): stop its members first, or their next commit would undo the change",
+			printable(group), plural(g.Members, "member"), g.State)}
 	}
 	return nil // offsets can be set before the first member joins
 }
@@ -273,12 +331,9 @@ func (f *resetFlags) plan(ctx context.Context, admin *kadm.Client, cmd *cobra.Co
 	switch {
 	case f.toEarliest:
 		target = starts
-	case cmd.Flags().Changed("to-datetime"):
-		at, err := parseTime(f.toDatetime)
-		if err != nil {
-			return nil, err
-		}
-		if target, err = listed(admin.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...)); err != nil {
+	case cmd.Flags().Changed("to-datetime"), cmd.Flags().Changed("by-duration"):
+		// A negative time would ask for the log's start or end.
+		if target, err = listed(admin.ListOffsetsAfterMilli(ctx, max(0, f.at.UnixMilli()), topics...)); err != nil {
 			return nil, fmt.Errorf("cannot list the offsets for that time: %w", err)
 		}
 	}
@@ -356,6 +411,23 @@ func parseTime(s string) (time.Time, error) {
 	return time.Time{}, usagef("--to-datetime: %q is not a time such as 2026-01-31T15:04:05Z", s)
 }
 
+// isoDuration matches the form of Kafka's own tool, such as P1DT2H30M.
+var isoDuration = regexp.MustCompile(`^P(?:(\d{1,5})D)?(?:T((?:[\d.]+[HMS])+))?$`)
+
+// parseAgo returns the time that lies a duration before now.
+func parseAgo(s string, now time.Time) (time.Time, error) {
+	days, text := 0, s
+	if m := isoDuration.FindStringSubmatch(s); m != nil && s != "P" {
+		days, _ = strconv.Atoi(m[1]) // 0 if it is left out
+		text = cmp.Or(strings.ToLower(m[2]), "0")
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 {
+		return time.Time{}, usagef("--by-duration: %q is not a duration such as 90m, 48h or P2D", s)
+	}
+	return now.Add(-d).Add(-time.Duration(days) * 24 * time.Hour), nil
+}
+
 func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []move) error {
 	offsets := make(kadm.Offsets)
 	for _, m := range moves {
@@ -377,7 +449,7 @@ func groupError(err error) string {
 	case errors.Is(err, kerr.NonEmptyGroup):
 		return "the group has members"
 	case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.IllegalGeneration):
-		return "a member has joined the group meanwhile"
+		return "a member has joined the group meanwhile, or its pause has ended"
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return "there is no such group"
 	}

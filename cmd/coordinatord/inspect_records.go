@@ -58,6 +58,8 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("LaneOrder group=%q order=%q", r.Group, r.Rule)
 	case *image.LaneLevel:
 		return fmt.Sprintf("LaneLevel group=%q topic=%q partition=%d from=%v to=%d", r.Group, r.Topic, r.Partition, r.From, r.To)
+	case *image.PauseUpdate:
+		return fmt.Sprintf("PauseUpdate group=%q ends=%t reason=%q until=%d", r.Group, r.Ends, r.Reason, r.Until)
 	case *image.ViewStarts:
 		return fmt.Sprintf("ViewStarts group=%q partitions=%d", r.Group, len(r.Starts))
 	case *image.PositionUpdate:

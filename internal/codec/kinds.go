@@ -75,6 +75,8 @@ const (
 	KindLaneOrder    = 57 // the rule by which the records of a group get their slots
 	KindOrderedDiff  = 58 // as KindLaneDiff, with the rule of each new number
 	KindOrderedTable = 59 // as KindLaneTableExtended, with the rule of each number
+
+	KindPauseUpdate = 61 // begins, renews or ends the pause of a group
 )
 
 // ErrFormat means that a record was written by a newer release.

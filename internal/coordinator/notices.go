@@ -55,7 +55,8 @@ func level(k event.NoticeKind) zapcore.Level {
 		event.ProbeBegun, event.ProbeEnded, event.ProbeImpossible,
 		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.ResetRepeats, event.LanesUnassigned,
 		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning,
-		event.KeyParked, event.KeySkipped, event.ParkEnded, event.ParkSpared, event.ParkedRecordsGone, event.TasksWithheld:
+		event.KeyParked, event.KeySkipped, event.ParkEnded, event.ParkSpared, event.ParkedRecordsGone, event.GroupPaused, event.GroupResumed,
+		event.TasksWithheld:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel

@@ -132,7 +132,7 @@ func (m *Machine) sweepGroup(im *image.Group) {
 	if g == nil && len(im.Members) > 0 {
 		g = m.load(im.Name) // a record that was reported as failed has added members, whose sessions must start
 	}
-	if g != nil && g.Busy || m.image.App(im.Name).Paused() || len(im.Members) == 0 && m.awaitsMembers(im) {
+	if g != nil && g.Busy || im.IsPaused() || m.image.App(im.Name).Paused() || len(im.Members) == 0 && m.awaitsMembers(im) {
 		return
 	}
 	empty := m.stateOf(im) == kind.StateEmpty

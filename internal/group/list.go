@@ -29,7 +29,7 @@ func (m *Machine) list(l *event.List) {
 		if !wanted[state] {
 			continue
 		}
-		listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: state.String()}
+		listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: state.String(), Pause: describePause(im)}
 		if markKind(&listed, im); len(types) == 0 || types[listed.Type] {
 			visit(listed)
 		}

@@ -70,6 +70,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.leader.Reply(ev.Req, event.HoldResult{Code: code})
 	case event.SetLanes:
 		m.leader.Reply(ev.Req, event.SetLanesResult{Code: code})
+	case event.ChangePause:
+		m.leader.Reply(ev.Req, event.ChangePauseResult{Code: code})
 	case event.ChangePark:
 		m.leader.Reply(ev.Req, event.ChangeParkResult{Code: code})
 	case event.ListLanes:

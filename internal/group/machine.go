@@ -27,8 +27,9 @@ type Machine struct {
 	upserting map[string][]awaiting // topics with a pending TopicUpsert, and the heartbeats that wait for it
 	awaited   map[sender]string     // the topic for which the heartbeats of a member wait
 	sweep     kind.Deadline
-	sweeps    []string // groups that the current sweep has yet to check
-	unchecked int      // steps since the invariants were last checked, under their build tag
+	pauseEnd  kind.Deadline // see endLapsedPauses
+	sweeps    []string      // groups that the current sweep has yet to check
+	unchecked int           // steps since the invariants were last checked, under their build tag
 
 	switching  map[string]*image.LaneSwitch // the last switch in flight, by group
 	describers []describer                  // the newest last
@@ -46,6 +47,7 @@ func New(cfg Config) *Machine {
 	m.folder = folder{leader: &m.leader, answer: m.fetch, starts: make(map[logName]logStart)}
 	m.lanes = kind.NewLaneState(&m.leader, m.lanesChanged)
 	m.sweep.Action = m.expireOffsets
+	m.pauseEnd.Action = m.endLapsedPauses
 	return m
 }
 
@@ -75,6 +77,9 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 			m.considerLanes(m.load(im.Name))
 		}
 		m.leveller.watch(im)
+		if im.IsPausedBriefly() {
+			m.watchPause(im.Pause.Until)
+		}
 		m.stepProbe(im.Name)
 	}
 	if plant.StagedLost {
@@ -176,6 +181,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.hold(&ev)
 	case event.SetLanes:
 		m.setLanes(&ev)
+	case event.ChangePause:
+		m.changePause(&ev)
 	case event.ChangePark:
 		m.changePark(&ev)
 	case event.ListLanes:

@@ -98,7 +98,7 @@ func (m *Machine) commit(c *event.Commit) {
 	}
 	if g := m.enter(c.Group); g != nil {
 		g.MeterCommit(c)
-		if !g.commitForTool(c) {
+		if !g.resetPaused(c) && !g.commitForTool(c) {
 			g.Kind.Commit(c)
 		}
 		return

@@ -45,7 +45,7 @@ func (m *Machine) wantsProbe(name string, p *kind.Probing) bool {
 		return false
 	}
 	im := m.image.Group(name)
-	return im != nil && (len(im.Members) > 0 || m.leader.Wall-im.StateTime < probe.MemberPatience.Milliseconds() || p != nil && p.Running())
+	return im != nil && !im.IsPaused() && (len(im.Members) > 0 || m.leader.Wall-im.StateTime < probe.MemberPatience.Milliseconds() || p != nil && p.Running())
 }
 
 func (m *Machine) advanceProbe(name string) {

@@ -32,6 +32,7 @@ func (m *Machine) release(ev event.Release) {
 	}
 	if m.isAtKafka(name) { // not sooner: a group that is merely empty takes the same steps, and stays
 		m.endParks(name, "the group has returned to Kafka", everyPark)
+		m.endPauseAtKafka(name)
 	}
 	r := event.ReleaseResult{Merged: true, Members: m.memberIDs(name)}
 	im, g := m.image.Group(name), m.loaded[name]

@@ -100,6 +100,7 @@ var measurements = slices.Concat([]measurement{
 	{"range-size", rangeSize},
 }, laneLoads, randomLoads, []measurement{
 	{"lane-join", laneJoin},
+	{"replay-running", replayRunning},
 	{"lane-batches", laneBatches},
 	{"lane-rate", withTrio((*trio).laneRate)},
 	{"lane-commits", laneCommits},

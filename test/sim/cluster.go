@@ -332,6 +332,8 @@ func refused(ev event.Event, code image.Code) event.Result {
 		return event.HeartbeatResult{Code: code}
 	case *event.ConsumerHeartbeat:
 		return &event.ConsumerHeartbeatResult{Code: code}
+	case event.ChangePause:
+		return event.ChangePauseResult{Code: code}
 	case event.ChangePark:
 		return event.ChangeParkResult{Code: code}
 	case event.SetLanes:

@@ -152,6 +152,9 @@ const (
 	OpRenew      // the operator switches lanes off, and after Arg milliseconds on again
 	OpKillDaemon // the gateway of daemon Who crashes, and is back after Arg milliseconds
 	OpStopDaemon // likewise, but it stops gracefully
+
+	OpPauseGroup // the group is paused for at most Arg milliseconds
+	OpReplay     // likewise, and a partition is reset to Arg2 records before its end
 	opKinds
 )
 
@@ -160,6 +163,7 @@ var opNames = [opKinds]string{
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
 	"clock", "consumer", "switch", "order", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far", "deny", "park", "retry", "skip", "poison", "outage",
 	"stop", "set offset", "delete", "export", "import", "seek", "bad record", "renew", "kill daemon", "stop daemon",
+	"pause group", "replay",
 }
 
 func (k OpKind) String() string { return opNames[k] }

@@ -87,7 +87,7 @@ func newLaneWorld(w *world) *laneWorld {
 	l := &laneWorld{w: w, dice: newDice(w.ep.Seed, 4), producers: make(map[lane.Client]time.Duration), modes: make(map[string]lane.Mode)}
 	l.planForce()
 	l.store = make(map[storeKey]int64)
-	l.judged = !w.ep.has(OpStartRange, OpDiverge, OpSetOffset, OpImport)
+	l.judged = !w.ep.has(OpStartRange, OpDiverge, OpSetOffset, OpImport, OpReplay)
 	for i := range l.daemons {
 		l.daemons[i] = daemon{l: l, served: make(map[*partition][]keyrange.Position), ledger: mark.NewLedger(l.now())}
 	}

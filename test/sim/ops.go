@@ -66,6 +66,8 @@ func (w *world) do(op Op) {
 		w.doUnpark(op)
 	case OpStop, OpSetOffset, OpDelete, OpExport, OpImport:
 		w.doCommand(op)
+	case OpPauseGroup, OpReplay:
+		w.doPause(op)
 	case opKinds:
 	}
 }

@@ -12,6 +12,9 @@ import (
 
 // oracle judges. It knows the log, what every process did, and what the image of the observer says after each record.
 type oracle struct {
+	pausedAt time.Duration // when the present pause began
+	released bool          // no member has held a partition since
+
 	w *world
 	// The image after the last record, as TakeDirty tells it; nil: there is no group.
 	image  *image.GroupImage

@@ -36,6 +36,7 @@ func (o *oracle) applied(rec image.Record) {
 	o.present()
 	o.w.kafka.followOrder(o.image)
 	o.judgeParks(rec)
+	o.judgePause(rec)
 	j := judgement{oracle: o, rec: rec, active: active}
 	j.now = o.holders
 	if _, ok := rec.(*image.RangeUpdate); ok || active != o.active {

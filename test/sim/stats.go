@@ -106,6 +106,7 @@ const (
 	OffsetExpired
 	OffsetExported
 	OffsetImported
+	GroupPaused
 	SoughtPastUndelivered
 	BadRecordPassed
 	RowWritten
@@ -141,7 +142,7 @@ var eventNames = [events]string{
 	"order changed", "split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
 	"slow record", "late member relieved", "group balanced and steady", "key parked", "key retried", "parked record skipped",
-	"parked key delivered in part", "record blamed", "offset deleted", "offset expired", "offset exported", "offset imported",
+	"parked key delivered in part", "record blamed", "offset deleted", "offset expired", "offset exported", "offset imported", "group paused",
 	"seek past an undelivered record", "seek past a bad record", "row written by a sink", "fetch refused by the fence", "episode with a skip found",
 	"lane granted again", "member challenged", "chosen offset committed", "episode with a challenge failed", "daemon killed", "daemon stopped",
 }

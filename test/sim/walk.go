@@ -284,6 +284,6 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(d.below(2))
 	case OpReset:
 		op.Arg = []int64{0, 1, 1, 2, 3}[d.below(5)]
-	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpRetry, OpPoison, OpOutage, OpImport, OpBadRecord, opKinds:
+	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, OpRetry, OpPoison, OpOutage, OpImport, OpBadRecord, OpPauseGroup, OpReplay, opKinds:
 	}
 }

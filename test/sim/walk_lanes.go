@@ -110,11 +110,13 @@ func startLanes(seed uint64) (dice, *profile) {
 
 // LaneProfiles returns the names of the worlds of lanes.
 func LaneProfiles() []string {
-	return append(names(slices.Concat(laneProfiles, habitProfiles)), stallsProfile.name, workProfile.name, parksWorld, probesWorld, operatorsWorld)
+	return append(names(slices.Concat(laneProfiles, habitProfiles)), stallsProfile.name, workProfile.name, parksWorld, probesWorld, operatorsWorld, pausesWorld)
 }
 
 // WalkLanes makes the episode of lanes of a seed.
-func WalkLanes(seed uint64) *Episode { return withRate(withProbes(withParks(walkLanes(seed)))) }
+func WalkLanes(seed uint64) *Episode {
+	return withPauses(withRate(withProbes(withParks(walkLanes(seed)))))
+}
 
 func walkLanes(seed uint64) *Episode {
 	d, p := startLanes(seed)
@@ -203,5 +205,6 @@ func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (
 // isOfWorld reports whether an episode of lanes belongs to one of [LaneProfiles]; "": to any.
 func isOfWorld(seed uint64, name string) bool {
 	_, p := startLanes(seed)
-	return name == "" || name == p.name || name == parksWorld && hasParks(seed) || name == probesWorld && hasProbes(seed)
+	return name == "" || name == p.name || name == parksWorld && hasParks(seed) || name == probesWorld && hasProbes(seed) ||
+		name == pausesWorld && hasPauses(seed)
 }

@@ -26,6 +26,8 @@ type LaneAdmin interface {
 	UpdateLanes(ctx context.Context, group string, update lane.Update) error
 	ListLanes(ctx context.Context) (laneconfig.Groups, error)
 	CheckLanes(ctx context.Context, group string) (laneconfig.Report, error)
+	// Pause makes a change, unless that is nil, and returns the group's pause or nil. Its errors are like those of a [KeyAdmin].
+	Pause(ctx context.Context, group, user string, c *laneconfig.PauseChange) (*laneconfig.Pause, error)
 }
 
 // laneSwitchTimeout bounds the wait for the leader. It is below the request timeouts of clients.
@@ -38,13 +40,17 @@ func (cn *Conn) switchesLanes(r *kmsg.IncrementalAlterConfigsRequestResource) bo
 }
 
 func isLaneConfig(name string) bool {
-	return slices.Contains(laneconfig.Writable, name) || slices.Contains(laneconfig.Modifiers, name) || name == laneconfig.ParkedKeys
+	return slices.Contains(laneconfig.Writable, name) || slices.Contains(laneconfig.Modifiers, name) || name == laneconfig.ParkedKeys ||
+		name == laneconfig.Paused
 }
 
 // switchLanes serves a resource for which switchesLanes holds. An error closes the client's connection.
 func (cn *Conn) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (*refusal, error) {
 	if r.Configs[0].Name == laneconfig.ParkedKeys {
 		return cn.changeKey(clientID, r, validateOnly)
+	}
+	if r.Configs[0].Name == laneconfig.Paused {
+		return cn.changePause(clientID, r, validateOnly)
 	}
 	update, refused := requestedUpdate(r)
 	if refused != nil {

@@ -25,9 +25,10 @@ type KeyAdmin interface {
 	ChangeKey(ctx context.Context, group, user string, c laneconfig.KeyChange) error
 }
 
-// describesKeys reports whether a resource requests just one config, of parked keys.
+// describesKeys reports whether a resource requests just one config, of parked keys or of the pause.
 func describesKeys(r *kmsg.DescribeConfigsRequestResource) bool {
-	return len(r.ConfigNames) == 1 && (r.ConfigNames[0] == laneconfig.ParkedKeys || strings.HasPrefix(r.ConfigNames[0], laneconfig.FindPrefix))
+	return len(r.ConfigNames) == 1 &&
+		(r.ConfigNames[0] == laneconfig.ParkedKeys || r.ConfigNames[0] == laneconfig.Paused || strings.HasPrefix(r.ConfigNames[0], laneconfig.FindPrefix))
 }
 
 // describeKeys serves a resource for which describesKeys holds. An error closes the client's connection.
@@ -45,6 +46,10 @@ func (cn *Conn) describeKeys(clientID string, r *kmsg.DescribeConfigsRequestReso
 func (cn *Conn) keyConfig(clientID, group, name string) (value any, refused *refusal, err error) {
 	if refused, err := cn.mayListKeys(clientID, group); refused != nil || err != nil {
 		return nil, refused, err
+	}
+	if name == laneconfig.Paused {
+		value, refused = cn.readPause(group)
+		return value, refused, nil
 	}
 	var q laneconfig.KeyQuery
 	text, finds := strings.CutPrefix(name, laneconfig.FindPrefix)

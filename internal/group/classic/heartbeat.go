@@ -21,7 +21,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 	if g.State == kind.StateStable && !mb.unsynced {
 		mb.suspended = false
 	}
-	g.followScaling()
+	g.followPause()
 	if g.State == kind.StatePreparing || plant.HeartbeatCompleting && g.State == kind.StateCompleting {
 		return image.RebalanceInProgress
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 )
 
@@ -29,7 +30,7 @@ func (g *Group) Check() error {
 	switch {
 	case !maps.Equal(offered, g.protocolCounts):
 		return errors.New("invariant I6 (member index): the protocol counts do not match the members")
-	case len(g.Members) > 0 && g.ByID[g.leaderID] == nil:
+	case len(g.Members) > 0 && g.leaderID != image.PausedLeader && g.ByID[g.leaderID] == nil:
 		return fmt.Errorf("invariant I6 (member index): the group leader %q is not a member", g.leaderID)
 	case g.State == kind.StateEmpty && len(g.Members) > 0:
 		return fmt.Errorf("invariant I7 (empty group): the group is Empty with %d members", len(g.Members))

@@ -11,7 +11,7 @@ import (
 
 // Join answers JoinGroup (key 11) or delays it. A range member is not taken: it needs a range group.
 func (g *Group) Join(j *event.Join) bool {
-	g.followScaling()
+	g.followPause()
 	switch {
 	case g.Busy:
 		g.EnqueueJoin(j)

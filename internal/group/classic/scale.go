@@ -23,6 +23,7 @@ const pausedLeader = "coordinatord-scaling"
 type pauseInputs struct {
 	app              *scale.App
 	topics, sequence uint64
+	byOperator       bool
 }
 
 // scaledInputs returns the subscribed topics that need the factor. A new repartition topic does not: the group leader creates it with a
@@ -44,6 +45,8 @@ func (g *Group) pauseReason() string {
 	switch app := g.Leader.Durable.App(g.Name); {
 	case app.Paused():
 		return "the application is being scaled"
+	case g.Image.IsPaused():
+		return pausedByOperator
 	case !app.Scaled():
 	case g.paused && app.Phase == scale.Copying && app.Target == app.Factor:
 		return "the daemons are learning of its new sources"
@@ -55,12 +58,13 @@ func (g *Group) pauseReason() string {
 	return ""
 }
 
-// followScaling begins a rebalance if the generation is paused and need not be, or the reverse.
-func (g *Group) followScaling() {
-	if g.protocol != consumerproto.StreamsAssignor || g.Busy || g.State != kind.StateStable && g.State != kind.StateCompleting {
+// followPause begins a rebalance if the generation is paused and need not be, or the reverse.
+func (g *Group) followPause() {
+	if g.protocol != consumerproto.StreamsAssignor && !g.paused && !g.Image.IsPaused() ||
+		g.Busy || g.State != kind.StateStable && g.State != kind.StateCompleting {
 		return
 	}
-	now := pauseInputs{g.Leader.Durable.App(g.Name), g.Leader.Durable.TopicChanges(), g.Image.NextSequence()}
+	now := pauseInputs{g.Leader.Durable.App(g.Name), g.Leader.Durable.TopicChanges(), g.Image.NextSequence(), g.Image.IsPaused()}
 	if now == g.followed {
 		return
 	}
@@ -81,10 +85,10 @@ func (mb *member) pausable() bool {
 
 // holdBack keeps a client out of a paused group if it cannot be paused, and reports whether it has answered the join.
 func (g *Group) holdBack(j *event.Join) bool {
-	if app := g.Leader.Durable.App(g.Name); !app.Paused() && (!g.paused || g.State != kind.StateStable) {
+	if app := g.Leader.Durable.App(g.Name); !app.Paused() && !g.Image.IsPaused() && (!g.paused || g.State != kind.StateStable) || g.Image.IsPaused() && j.OffersRanges() {
 		return false
 	}
-	_, ok := image.StreamsSubscription(j.Protocols)
+	ok := g.canPause(j.ProtocolType, j.Protocols)
 	if !ok {
 		g.Leader.RefuseJoin(j, image.CoordinatorLoadInProgress, j.MemberID)
 	}
@@ -94,7 +98,7 @@ func (g *Group) holdBack(j *event.Join) bool {
 // removeUnpausable removes the members that have joined before the pause, and cannot take part in it.
 func (g *Group) removeUnpausable(why string) {
 	for _, mb := range slices.Clone(g.Members) {
-		if !mb.pausable() {
+		if !g.canPause(g.ProtocolType, mb.Protocols) {
 			g.remove(mb)
 			g.Leader.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: why})
 		}
@@ -103,7 +107,11 @@ func (g *Group) removeUnpausable(why string) {
 
 // pause makes the next generation a paused one.
 func (g *Group) pause(next *image.GroupMeta, why string) {
-	if !g.Leader.Durable.App(g.Name).Paused() {
+	if next.Protocol != consumerproto.StreamsAssignor {
+		g.pauseConsumers(next)
+		return
+	}
+	if !g.Leader.Durable.App(g.Name).Paused() && !g.Image.IsPaused() {
 		g.Leader.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: next.Generation, Reason: why})
 	}
 	shutdown := slices.ContainsFunc(g.Members, func(mb *member) bool {
@@ -125,11 +133,7 @@ func (g *Group) pause(next *image.GroupMeta, why string) {
 // rejoinPaused stores the subscription of a member in its paused generation, and reports whether it did. A rebalance would wait for the
 // next heartbeat of each member that had nothing to revoke.
 func (g *Group) rejoinPaused(mb *member, j *event.Join) bool {
-	if !g.paused {
-		return false
-	}
-	s, _ := image.StreamsSubscription(j.Protocols)
-	if !slices.Equal(s.PausedAssignment(), mb.assignment) {
+	if !g.paused || !g.keepsPausedAssignment(mb, j.Protocols) {
 		return false
 	}
 	was := g.beforeReplacement(mb)
@@ -144,8 +148,8 @@ func (g *Group) drained(mb *member) bool {
 	if !g.paused {
 		return false
 	}
-	s, _ := image.StreamsSubscription(mb.Protocols)
-	return !s.Owns
+	s, isStreams := image.StreamsSubscription(mb.Protocols)
+	return isStreams && !s.Owns
 }
 
 // refreshLeader adds a decoy to one subscription of a scaled application. A group leader reads Metadata before it assigns if a member has

@@ -11,7 +11,7 @@ import (
 
 // Sync answers SyncGroup (key 14) or delays it until the leader's assignment is committed.
 func (g *Group) Sync(s *event.Sync) {
-	g.followScaling()
+	g.followPause()
 	mb, code := g.checkSync(s)
 	if code != image.None {
 		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")

@@ -29,6 +29,7 @@ type Group struct {
 	config   *event.GroupConfig // from the last heartbeat
 
 	holdingsDue bool // the holdings have changed since the targets were last compared with them
+	paused      bool // the group epoch is one of an operator's pause
 }
 
 // partition is a partition as classic members name it.

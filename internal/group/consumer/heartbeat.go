@@ -73,7 +73,8 @@ func (g *Group) joinOrRenew(h *event.ConsumerHeartbeat, mb *member) {
 	mb = g.update(&before, &to, func() kind.Owned { return kind.OwnedByID(h.Owned) })
 	mb.reported.Note(h.Owned)
 	result := &event.ConsumerHeartbeatResult{
-		MemberID: mb.ID, Epoch: mb.state.Epoch, Regex: mb.state.Regex, Interval: g.Leader.HeartbeatInterval(h, !mb.state.Reconciled(g.Epoch)),
+		MemberID: mb.ID, Epoch: mb.state.Epoch, Regex: mb.state.Regex,
+		Interval: g.Leader.HeartbeatInterval(h, !mb.state.Reconciled(g.Epoch) || g.Image.IsPausedBriefly()),
 	}
 	changed := g.Changes() != changes
 	converted := before.Previous == image.AnyEpoch // a range group may have freed a deleted topic, and a former leader not have said so

@@ -23,14 +23,19 @@ func (g *Group) bumpEpoch(reason string) {
 		assignor = kind.AssignorRange
 	}
 	because(assignor != g.assignor, "the assignor has changed")
-	if g.TopicsDue() {
+	if paused := g.Image.IsPaused(); g.TopicsDue() || paused != g.paused {
 		hash := g.Leader.Durable.TopicsHash(g.topics())
+		if paused { // so that the next leader knows for what the targets were computed
+			hash++
+		}
+		because(hash == g.TopicsHash+1 || hash == g.TopicsHash-1, "the group is paused or resumed")
 		because(hash != g.TopicsHash, "a topic has changed")
+		g.paused = paused
 		g.TopicsHash = hash
 	}
 	if g.holdingsDue {
 		g.holdingsDue = false
-		because(g.TargetEpoch == g.Epoch && g.lacksTarget(), "withheld partitions can be assigned")
+		because(g.TargetEpoch == g.Epoch && !g.paused && g.lacksTarget(), "withheld partitions can be assigned")
 	}
 	if reason != "" {
 		g.assignor = assignor
@@ -65,7 +70,11 @@ func (g *Group) topics() []string { return slices.Sorted(maps.Keys(g.subscribers
 
 // retarget computes the targets for the group epoch, unless the assignment interval has yet to pass.
 func (g *Group) retarget() {
-	if !g.TargetDue(g.Leader.GroupConfig(g.config).AssignmentInterval) {
+	interval := g.Leader.GroupConfig(g.config).AssignmentInterval
+	if g.paused { // no member may reach an older target
+		interval = 0
+	}
+	if !g.TargetDue(interval) {
 		return
 	}
 	assign := assignment.Uniform
@@ -77,7 +86,7 @@ func (g *Group) retarget() {
 	holdings := g.Holdings() // the assignor still sees all partitions, so that joined topics stay aligned
 	for i, pieces := range assign(in).Partitions {
 		p, w := in.Partitions[i], pieces[0].Worker
-		if t := topics[p.Topic]; w != 0 && (p.Now != nil || holdings.Has(t.Name, t.ID, p.Partition)) {
+		if t := topics[p.Topic]; w != 0 && !g.paused && (p.Now != nil || holdings.Has(t.Name, t.ID, p.Partition)) {
 			targets[w-1] = append(targets[w-1], image.Grant{Topic: t.Name, ID: t.ID, Partition: p.Partition})
 		}
 	}

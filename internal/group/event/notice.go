@@ -85,6 +85,8 @@ const (
 	KeyParked         NoticeKind = "key parked"
 	KeyRetried        NoticeKind = "parked key retried"
 	KeySkipped        NoticeKind = "parked records skipped"
+	GroupPaused       NoticeKind = "group paused"
+	GroupResumed      NoticeKind = "group resumed"
 	ParkSpared        NoticeKind = "reset leaves parked records waiting"
 	ParkEnded         NoticeKind = "key can no longer be parked"
 	ParkedRecordsGone NoticeKind = "parked records deleted"

@@ -127,6 +127,7 @@ type DescribedGroup struct {
 	Shared       *RangeDescription    // set for a range group; for operators
 	Lanes        *LaneDescription     // set if lanes are on, or a partition is split; likewise
 	Parked       []image.ParkedSlot   // likewise
+	Pause        *Pause               // likewise; nil: none
 	Staged       []image.Staged       // offsets of undecided transactions; likewise
 	Consumer     *ConsumerDescription // set for a consumer group, which DescribeGroups must not show to clients
 	Streams      *StreamsDescription  // set for a streams group, likewise
@@ -141,7 +142,8 @@ type ListedGroup struct {
 	ProtocolType string
 	State        string
 	Type         string
-	IsRange      bool // Kafka's protocol has no such group type
+	IsRange      bool   // Kafka's protocol has no such group type
+	Pause        *Pause // nil: none
 }
 
 // ListResult answers [List], sorted by name. On an error Groups is empty.

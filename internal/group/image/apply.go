@@ -57,6 +57,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyLaneLevel(r)
 	case *PositionUpdate:
 		o = st.applyPositionUpdate(r)
+	case *PauseUpdate:
+		o = st.applyPauseUpdate(r)
 	case *ViewStarts:
 		o = st.applyViewStarts(r)
 	case *ViewUpdate:
@@ -180,6 +182,7 @@ func (st *State) applyImage(r *GroupImage) {
 	im.setPositions(r.Positions)
 	im.setViewStarts(r.ViewStarts)
 	im.Order = r.Order.Clone()
+	im.Pause, im.ResetFence = r.Pause.clone(), r.ResetFence
 	for i := range r.Staged {
 		st.addStaged(im, r.Staged[i].Clone())
 	}
@@ -222,11 +225,18 @@ func (im *Group) checkSender(d *Precondition) Code {
 
 func (st *State) applyCommit(r *OffsetCommit) Outcome {
 	im := st.groups[r.Group]
-	if im.IsRange() {
+	switch code := im.checkOffsets(&r.Precondition, r.Topics); {
+	case im.takesReset(&r.Precondition):
+		if im.IsRange() {
+			return st.resetRanges(im, r)
+		}
+		im.ResetFence = allGenerations
+	case im.IsRange():
 		return st.applyCommitToRanges(im, r)
-	}
-	if code := im.checkOffsets(&r.Precondition, r.Topics); code != None {
+	case code != None:
 		return Outcome{Code: code, Stale: true}
+	case im.undoesReset(&r.Precondition):
+		return Outcome{}
 	}
 	if im == nil {
 		im = st.imageOf(r.Group)
@@ -343,7 +353,7 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	if im == nil {
 		return Outcome{Code: GroupIDNotFound, Stale: true}
 	}
-	if r.Expired && im.HasParks() { // the key was parked while the record was in flight
+	if r.Expired && (im.HasParks() || im.IsPaused()) { // the key was parked, or the group paused, while the record was in flight
 		return Outcome{}
 	}
 	if !r.Expired {
@@ -370,7 +380,7 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	if removed > 0 && !r.Expired {
 		st.markDeleted(im.Name)
 	}
-	if r.DropEmpty && len(im.Members) == 0 && len(im.Topics) == 0 && im.Staged == nil {
+	if r.DropEmpty && len(im.Members) == 0 && len(im.Topics) == 0 && im.Staged == nil && !im.IsPaused() {
 		st.dropImage(im)
 	}
 	return Outcome{Removed: removed}

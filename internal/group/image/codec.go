@@ -65,6 +65,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
 	case *LaneLevel:
 		return appendLaneLevel(append(dst, codec.Format, codec.KindLaneLevel), r)
+	case *PauseUpdate:
+		return appendPause(appendFlag(codec.AppendString(append(dst, codec.Format, codec.KindPauseUpdate), r.Group), r.Ends), &r.Pause)
 	case *ViewStarts:
 		return appendViewStarts(codec.AppendString(append(dst, codec.Format, codec.KindViewStarts), r.Group), r.Starts)
 	case *PositionUpdate:
@@ -239,6 +241,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readAdvanceRecord(&r)
 	case codec.KindLaneLevel:
 		rec = readLaneLevel(&r)
+	case codec.KindPauseUpdate:
+		rec = &PauseUpdate{Group: r.Name(), Ends: r.flag(), Pause: readPause(&r)}
 	case codec.KindViewStarts:
 		rec = &ViewStarts{Group: r.Name(), Starts: readViewStarts(&r)}
 	case codec.KindPositionUpdate:

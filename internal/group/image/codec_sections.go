@@ -23,6 +23,7 @@ var sections = []section{
 	replaySection,
 	viewStartsSection,
 	orderSection,
+	pauseSection,
 }
 
 // appendTaggedImage appends a whole group. One that needs no section keeps a kind that earlier releases read.

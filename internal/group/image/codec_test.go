@@ -135,6 +135,8 @@ func newOfKind(kind string) Record {
 		return new(GroupMeta)
 	case "LaneLevel":
 		return new(LaneLevel)
+	case "PauseUpdate":
+		return new(PauseUpdate)
 	case "ViewStarts":
 		return new(ViewStarts)
 	case "PositionUpdate":
@@ -249,7 +251,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 33, "a golden record of each kind")
+	require.Len(t, seen, 34, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

@@ -9,10 +9,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
-// Paused reports whether the group, which may be nil, is a classic one whose generation got no tasks from the coordinator.
+// Paused reports whether the group, which may be nil, is a classic one whose generation got no tasks or partitions from the coordinator.
 func (im *Group) Paused() bool {
-	return im != nil && im.Protocol == consumerproto.StreamsAssignor && im.Phase == PhaseStable && len(im.Members) > 0 &&
-		consumerproto.IsPaused(im.Members[0].Assignment)
+	return im != nil && im.Phase == PhaseStable && len(im.Members) > 0 &&
+		(im.Leader == PausedLeader || im.Protocol == consumerproto.StreamsAssignor && consumerproto.IsPaused(im.Members[0].Assignment))
 }
 
 // StreamsSubscription reads the protocols of a classic member. False: the coordinator cannot pause it.

@@ -13,6 +13,8 @@ func (im *Group) FirstCommitters(p Position) (senders []Precondition) {
 	case im.IsConsumer():
 		id := im.Members[0].MemberID
 		return []Precondition{{MemberID: id, Generation: im.Consumer(id).Epoch}}
+	case im.IsStreams():
+		return []Precondition{{MemberID: im.Members[0].MemberID, Generation: im.Streams.Members[0].Epoch}}
 	case !im.IsRange():
 		return []Precondition{{Generation: im.Generation}}
 	}

@@ -25,6 +25,8 @@ type Group struct {
 	Positions    *Positions  // of partitions without a commit; nil: none
 	ViewStarts   []ViewStart // never changed, only replaced
 	Order        order.Rule  // gives the slots of its lanes, parks and progress their meaning
+	Pause        *Pause      // nil: the group is not paused; never changed, only replaced
+	ResetFence   int32       // the last generation or epoch whose commits could undo a reset during a pause; 0: there was none
 
 	index map[string]int // member id → index in Members; nil for a small group
 	place int            // index in State.order
@@ -134,6 +136,7 @@ func (im *Group) fill(r *GroupImage) {
 	r.Positions = im.Positions
 	r.ViewStarts = im.ViewStarts
 	r.Order = im.Order
+	r.Pause, r.ResetFence = im.Pause, im.ResetFence
 	r.Staged = im.Staged
 	r.Consumers = im.Consumers
 	r.Streams = im.Streams

@@ -40,6 +40,9 @@ func (h hasher) group(r *GroupImage) {
 	if orderSection.present(r) {
 		h.text(r.Order.String())
 	}
+	if pauseSection.present(r) {
+		h.bytes(appendPauseSection(nil, r))
+	}
 	if r.Positions != nil {
 		h.bytes(appendPositions(nil, r.Positions))
 	}

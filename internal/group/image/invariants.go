@@ -114,7 +114,7 @@ func (im *Group) check() error {
 		if err := im.checkConsumers(); err != nil {
 			return err
 		}
-	case len(im.Members) > 0 && !im.IsRange() && im.MemberIndex(im.Leader) < 0:
+	case len(im.Members) > 0 && !im.IsRange() && im.Leader != PausedLeader && im.MemberIndex(im.Leader) < 0:
 		return fmt.Errorf("invariant I3 (members and phase): the group leader %q is not a member", im.Leader)
 	}
 	for i, o := range im.Topics {

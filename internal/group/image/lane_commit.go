@@ -101,6 +101,9 @@ func (c *rangeCommitter) commitVerbatim(p *PartitionImage, from *RangePartition)
 		c.out.partition(UnknownTopicOrPartition)
 		return
 	}
+	if c.im.undoesReset(&c.record.Precondition) {
+		return
+	}
 	at := OffsetPartition{Partition: from.Partition, LeaderEpoch: from.Position.LeaderEpoch, Offset: from.Position.Offset, Metadata: from.Metadata}
 	if p != nil {
 		if !c.moveVerbatim(p, from.Position) {

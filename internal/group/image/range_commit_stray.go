@@ -10,6 +10,9 @@ func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
 	if code := im.checkOffsets(&r.Precondition, r.partitions()); code != None {
 		return Outcome{Code: code, Stale: true}
 	}
+	if im.undoesReset(&r.Precondition) {
+		return Outcome{}
+	}
 	if im == nil {
 		im = st.imageOf(r.Group)
 	}

@@ -122,6 +122,8 @@ type GroupImage struct {
 	Positions  *Positions  `json:",omitempty"` // nil: none
 	ViewStarts []ViewStart `json:",omitempty"`
 	Order      order.Rule  `json:",omitzero"`
+	Pause      *Pause      `json:",omitempty"`
+	ResetFence int32       `json:",omitempty"`
 }
 
 // Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.

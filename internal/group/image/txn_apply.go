@@ -14,6 +14,9 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 	c := &r.Commit
 	im := st.groups[c.Group]
 	mb, code := im.checkStageSender(c)
+	if code == None && im.undoesReset(&c.Precondition) {
+		code = IllegalGeneration
+	}
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}

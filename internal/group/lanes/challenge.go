@@ -146,7 +146,7 @@ func (pl *Planner) needsChallenge(key layout.Key) bool {
 func (pl *Planner) mayChallenge(key layout.Key) bool {
 	pi := pl.partitionOf(key)
 	return pi != nil && pi.Lanes == nil && pl.leader.Config.Lanes.Inspects && pl.mode.Enabled() && !pl.lanes.Options(pl.group.Name).Force &&
-		!pl.group.Image.Uncommitted(pi) && !pl.isProbing()
+		!pl.group.Image.Uncommitted(pi) && !pl.isProbing() && !pl.group.Image.IsPaused()
 }
 
 // candidateOf returns the member to challenge with a partition that the target splits: the last owner of its co-partitioned set, or else

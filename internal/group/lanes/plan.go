@@ -122,6 +122,7 @@ func (pl *Planner) Plan(p *layout.Plan) {
 	for _, ts := range pl.topicSets {
 		for _, cp := range ts.copartitions {
 			pl.watchdog.restoreOwner(cp)
+			pl.postponeMerge(cp)
 			pl.setTarget(p, cp)
 		}
 	}
@@ -134,6 +135,17 @@ func (pl *Planner) Plan(p *layout.Plan) {
 			pl.leader.Notice(event.Notice{Kind: event.LanesWithheld, Group: pl.group.Name, Generation: pl.group.Generation, Reason: note})
 		}
 	}
+}
+
+// postponeMerge keeps the lanes of a paused group apart, since no member would level them. A merge that accepts repeats goes on.
+func (pl *Planner) postponeMerge(cp *copartitioned) {
+	if !pl.group.Image.IsPaused() || cp.mustMerge != "" && !cp.levels {
+		return
+	}
+	if cp.wantsMerge && cp.levels {
+		pl.noteWait("the lanes are merged only after groups resume")
+	}
+	cp.wantsMerge = false
 }
 
 // setTarget enters the partitions of a co-partitioned set into the target.

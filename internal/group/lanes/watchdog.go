@@ -283,7 +283,7 @@ func (wd *Watchdog) facts() trust.Facts {
 			f.Uncommitted = max(f.Uncommitted, wd.watcher.servedSince(layout.KeyOf(h.pi), wd.movingAt))
 		}
 	}
-	if wd.isProbing() { // its trials fail by design
+	if wd.isProbing() || wd.group.Image.IsPaused() { // trials fail by design, and paused members are to stop
 		ahead, held = false, nil
 		wd.stuckFrom, wd.stuckAt = 0, 0
 	}

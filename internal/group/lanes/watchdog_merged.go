@@ -64,7 +64,7 @@ func (wd *Watchdog) followMerges() {
 // followMerge judges the owner's fetches, and reports whether the partition has to stay watched.
 func (wd *Watchdog) followMerge(key layout.Key, m *merged) bool {
 	pi := wd.partitionOf(key)
-	if pi == nil || pi.Lanes != nil || wd.copartitions[key] == nil || wd.host.Log(key).Truncated {
+	if pi == nil || pi.Lanes != nil || wd.copartitions[key] == nil || wd.host.Log(key).Truncated || wd.group.Image.IsPaused() { // a reset is no rewind
 		return false
 	}
 	owner := wd.host.Owner(pi.SoleOwner(keyrange.Whole()).Worker)

@@ -185,7 +185,8 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 
 func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssignment bool) *event.ConsumerHeartbeatResult {
 	result := &event.ConsumerHeartbeatResult{
-		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.Profile.Regex, Interval: g.Leader.HeartbeatInterval(h, mb.MustRevoke || mb.Owes),
+		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.Profile.Regex,
+		Interval: g.Leader.HeartbeatInterval(h, mb.MustRevoke || mb.Owes || g.Image.IsPausedBriefly()),
 	}
 	if withAssignment {
 		assigned, revoking := g.grantsOf(mb.ID)

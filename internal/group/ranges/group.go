@@ -27,6 +27,7 @@ type Group struct {
 	active     bool // between Activate and Deactivate
 	inherited  bool // it was a range group before this leader loaded it
 	converting bool // the record that makes the group a range group is in flight
+	paused     bool // the target is that of an operator's pause
 
 	imageSequence uint64                      // the sequence of the image that the members mirror
 	structure     uint64                      // grows with each change on which the target depends

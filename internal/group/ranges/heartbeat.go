@@ -38,7 +38,8 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 
 // behind reports whether Proceed has changes to catch up with.
 func (g *Group) behind() bool {
-	return g.reconciled != g.version || g.imageSequence != g.Image.Sequence || g.topics != g.Leader.Durable.TopicChanges() || g.verdictMayHaveCome()
+	return g.reconciled != g.version || g.imageSequence != g.Image.Sequence || g.topics != g.Leader.Durable.TopicChanges() || g.verdictMayHaveCome() ||
+		g.paused != g.Image.IsPaused()
 }
 
 // inGeneration reports whether a generation is the member's own. Until its next SyncGroup, a member that has rejoined may still have

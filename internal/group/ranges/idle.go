@@ -14,6 +14,9 @@ func (g *Group) idleReason(mb *member) string {
 	if g.target == nil {
 		return "" // a new Raft leader has not computed the target yet
 	}
+	if g.paused {
+		return "the group is paused"
+	}
 	if mb.WhyNoLanes() != "" {
 		return mb.WhyNoLanes()
 	}

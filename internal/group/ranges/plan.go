@@ -13,6 +13,7 @@ import (
 // plan recomputes the target if its inputs have changed. It adopts the target for revoking ranges from live workers at most once per
 // RebalancePause, so a burst of joins moves a slot a bounded number of times.
 func (g *Group) plan() {
+	g.followPause()
 	if g.topics != g.Leader.Durable.TopicChanges() {
 		if !slices.Equal(g.knownTopics(), g.targetTopics) {
 			g.structure++
@@ -39,6 +40,7 @@ func (g *Group) plan() {
 		g.pinHot(p)
 		g.lanes.Plan(p)
 		g.withholdParks(p)
+		g.withholdAll(p)
 		g.target = p
 		g.version++
 	}

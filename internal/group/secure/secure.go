@@ -315,10 +315,10 @@ func (k *Keeper) DoubtNote(reason string) string {
 		" --force, after which auto.offset.reset=latest can skip records of that partition"
 }
 
-// revokesUrgently reports whether the group returns to Kafka, falls back to whole partitions, is probed for a stuck key, or takes a parked
-// key from its member.
+// revokesUrgently reports whether the group returns to Kafka, is paused, falls back to whole partitions, is probed for a stuck key, or takes
+// a parked key from its member.
 func (k *Keeper) revokesUrgently() bool {
-	return layout.ReturnsToKafka(k.group) || k.host.Lanes().RevokesUrgently() ||
+	return layout.ReturnsToKafka(k.group) || k.group.Image.IsPaused() || k.host.Lanes().RevokesUrgently() ||
 		k.group.Image.HasParks() && slices.ContainsFunc(k.group.Image.Parked(), func(s image.ParkedSlot) bool { return s.Revoking })
 }
 

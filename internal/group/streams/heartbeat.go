@@ -174,7 +174,7 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	if len(m.Assigned[tasks.Warmup]) > 0 {
 		r.TaskOffsetInterval = min(r.TaskOffsetInterval, warmupOffsetInterval)
 	}
-	eager := !m.Reconciled(g.Epoch) || len(m.Assigned[tasks.Warmup]) > 0 || resolved.preparing()
+	eager := !m.Reconciled(g.Epoch) || len(m.Assigned[tasks.Warmup]) > 0 || resolved.preparing() || g.Image.IsPausedBriefly()
 	if r.NotReady {
 		eager = g.Leader.Now < g.unreadySince+eagerFor
 	}

@@ -20,6 +20,7 @@ type resolution struct {
 	scaled     []string   // the inputs that need its factor, sorted
 	withheld   string     // see [image.State.Withheld]
 	unaccepted bool       // withheld is about the release: its windows need consent, or it joins topics of different factors
+	byOperator bool       // the group is paused
 
 	newSources map[string]scale.Input // see [scale.Group.NewSources]
 	kept       []bool                 // parallel to the sub-topologies; nil if the record has no parts
@@ -53,10 +54,13 @@ func (g *Group) setTopology(t *topology.Topology) {
 // resolve returns the group's topology, resolved against the present topics of the image.
 func (g *Group) resolve() *resolution {
 	app := g.Leader.Durable.App(g.Name)
-	if !g.TopicsDue() && g.resolved != nil && g.resolved.app == app {
+	if !g.TopicsDue() && g.resolved != nil && g.resolved.app == app && g.resolved.byOperator == g.Image.IsPaused() {
 		return g.resolved
 	}
 	layouts := fnv.New64a()
+	if g.Image.IsPaused() {
+		_, _ = layouts.Write([]byte("paused")) // a hash never fails
+	}
 	for _, name := range g.topics {
 		_, _ = layouts.Write([]byte(layoutOf(g.Leader, name) + "/")) // a hash never fails
 	}
@@ -65,6 +69,7 @@ func (g *Group) resolve() *resolution {
 		return g.resolved
 	}
 	r := resolveFor(g.Leader, app, g.topology)
+	r.byOperator = g.Image.IsPaused()
 	_, _ = layouts.Write([]byte(r.stage()))
 	r.hash = topics + layouts.Sum64()
 	if g.resolved == nil || g.resolved.hash != r.hash {

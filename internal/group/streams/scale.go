@@ -163,7 +163,7 @@ func lateWindows(r *kind.LeaderState, app *scale.App, t *topology.Topology, plan
 }
 
 // paused reports whether no task may be active.
-func (r *resolution) paused() bool { return r.app.Paused() || r.withheld != "" }
+func (r *resolution) paused() bool { return r.app.Paused() || r.withheld != "" || r.byOperator }
 
 // preparing reports whether members restore the tasks of the record's target.
 func (r *resolution) preparing() bool { return r.app != nil && r.app.Phase >= scale.Warming }

@@ -64,7 +64,7 @@ func (g *Group) retarget() {
 		g.releaseAway()
 	}
 	targets := make([]tasks.Roles, len(g.Members))
-	if r.ready() {
+	if r.ready() && !r.byOperator {
 		members := make([]tasks.Member, len(g.Members))
 		for i, mb := range g.Members {
 			members[i] = mb.forAssignor()

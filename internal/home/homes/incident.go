@@ -102,18 +102,8 @@ func (d *Driver) CommitStart(ctx context.Context, group string, p migrate.Partit
 	if err != nil {
 		return err
 	}
-	topics := migrate.Offsets{p: {At: min(start.Resume, limit), LeaderEpoch: -1, TopicID: start.ID}}.ByTopic()
-	d.loop.SeeTopics(topics)
-	var commits []image.Record
-	d.loop.ReadImage(func(st *image.State) {
-		for _, sender := range st.Group(group).FirstCommitters(start) {
-			commits = append(commits, &image.OffsetCommit{Group: group, Precondition: sender, CommitTime: time.Now().UnixMilli(), ExpireTime: -1, Topics: topics})
-		}
-	})
-	if commits != nil && !slices.Contains(d.loop.Replicate(ctx, commits), nil) {
-		return fmt.Errorf("%w: it rebalances", ErrNotYet)
-	}
-	return nil
+	start.Resume = min(start.Resume, limit)
+	return d.commitFirst(ctx, group, start)
 }
 
 // startOf prefers a stored position to the gateways' memory of fetches.

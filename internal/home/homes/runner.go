@@ -189,7 +189,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 	}
 	r.checkJoiner(ctx)
 	var unsettled []string
-	var deleted bool
+	var deleted, paused bool
 	parked, held := false, r.pool.Status(r.group).Held
 	r.loop.ReadImage(func(st *image.State) {
 		v = &handover.View{Record: r.loop.Home(r.group), Enabled: r.cfg.Enabled(), Selected: r.cfg.Selected(r.group), Mirrored: r.cfg.Mirrors()}
@@ -197,6 +197,7 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 		im := st.Group(r.group)
 		parked = im.HasParks() && len(im.Members) > 0
 		v.Stored = im != nil
+		paused = im.IsPaused() && !v.Record.Phase.AtKafka()
 		v.Staged = im != nil && len(im.Staged) > 0
 		v.Duplicates = wouldDuplicate(st, im)
 		if im == nil {
@@ -218,6 +219,9 @@ func (r *runner) observe(ctx context.Context) (v *handover.View) {
 		v.Own.Bound, v.Own.Parked = cmp.Or(v.Own.Bound, "it has parked keys, which a return would deliver"), true
 	}
 	v.Guard = handover.Guard(r.pool.Status(r.group))
+	if paused && (len(v.Own.Members) > 0 || !v.Guard.Contested) { // only a rollback of all members takes it to Kafka
+		v.Own.Bound = cmp.Or(v.Own.Bound, pausedReason)
+	}
 	r.addRequests(v)
 	if v.Scaled {
 		v.Own.Bound = "it is scaled in place"

@@ -168,7 +168,7 @@ type PartitionSlots struct {
 	Hi        uint32 `json:"hi"`
 }
 
-// KeyError refuses a request about keys. Nothing has been changed.
+// KeyError refuses a request about keys, or about a pause. Nothing has been changed.
 type KeyError struct {
 	Code    int16  `json:"code"` // one of Kafka's
 	Message string `json:"message"`

@@ -110,6 +110,7 @@ func New(node Node, cfg Config) *Service {
 	opStaleProducers.Handle(cfg.Admin, svc.serveStaleProducers)
 	opSwitch.Handle(cfg.Admin, svc.serveSwitch)
 	opKeyChange.Handle(cfg.Admin, svc.serveKeyChange)
+	opPause.Handle(cfg.Admin, svc.servePause)
 	opPassed.Handle(cfg.Admin, svc.servePassed)
 	opVouch.Handle(cfg.Admin, svc.serveVouch)
 	return svc

@@ -21,13 +21,14 @@ const (
 	TasksWithheld Problem = "tasks_withheld"
 	Stalled       Problem = "stalled"
 	Parked        Problem = "parked"
+	Paused        Problem = "paused"
 	MirrorStopped Problem = "mirror_stopped"
 	Unguarded     Problem = "unguarded"
 	LanesWithheld Problem = "lanes_withheld"
 	NoCommit      Problem = "no_commit"
 )
 
-var byUrgency = []Problem{BothSides, Waiting, TasksWithheld, Stalled, Parked, MirrorStopped, Unguarded, LanesWithheld, NoCommit}
+var byUrgency = []Problem{BothSides, Waiting, TasksWithheld, Stalled, Paused, Parked, MirrorStopped, Unguarded, LanesWithheld, NoCommit}
 
 // Item is one problem of one group.
 type Item struct {
@@ -52,7 +53,8 @@ type Group struct {
 
 	Refused    string // a recent refusal of tasks; other members may have theirs
 	Empty      bool
-	Paused     bool // for a scaling
+	Paused     bool   // for a scaling
+	Pause      string // an operator's
 	Stalls     []stall.Stall
 	ParkedKeys int
 	Findings   []lane.Finding
@@ -71,10 +73,11 @@ func (l *List) Add(g *Group) {
 	add(Waiting, cmp.Or(g.Waiting, BlockedReturn(g.Findings)), describe)
 	add(TasksWithheld, cmp.Or(g.TasksWithheld, g.Refused), describe)
 	add(MirrorStopped, g.MirrorStopped, describe)
+	add(Paused, g.Pause, describe)
 	if g.BothSides == "" { // which is what a guard member was to prevent
 		add(Unguarded, g.Unguarded, describe)
 	}
-	if len(g.Stalls) > 0 && !g.Paused && g.TasksWithheld == "" { // without tasks, a stall is only the symptom
+	if len(g.Stalls) > 0 && !g.Paused && g.Pause == "" && g.TasksWithheld == "" { // without tasks, a stall is only the symptom
 		problem, detail := g.stall()
 		add(problem, detail, describe)
 	}

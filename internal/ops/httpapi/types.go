@@ -96,7 +96,8 @@ type GroupSummary struct {
 	Shared       bool   `json:"shared,omitempty"` // it is a range group
 	RecordLag           // at the last measurement of all groups; absent if the home is Kafka
 	GroupHome
-	Scaling *Scaling `json:"scaling,omitempty"`
+	Scaling *Scaling          `json:"scaling,omitempty"`
+	Pause   *laneconfig.Pause `json:"pause,omitempty"` // absent: it is not paused
 }
 
 // Group is the response to GET /v1/groups/{group}.
@@ -120,7 +121,8 @@ type Group struct {
 	LagHistory []LagPoint `json:"lag_history,omitempty"` // oldest first
 
 	GroupHome
-	Scaling *Scaling `json:"scaling,omitempty"`
+	Scaling *Scaling          `json:"scaling,omitempty"`
+	Pause   *laneconfig.Pause `json:"pause,omitempty"` // absent: it is not paused
 
 	Parked []laneconfig.ParkedKey `json:"parked,omitempty"` // by topic, partition and slot
 

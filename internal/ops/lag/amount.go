@@ -84,6 +84,7 @@ type GroupLag struct {
 	Topics  []TopicLag // by name; none: the group reads no topic, and has no lag
 
 	active   time.Time // see [Group.Active]
+	paused   bool
 	turnover stall.Turnover
 	readers  progress.Readers
 	maxRate  int32

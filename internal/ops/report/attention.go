@@ -72,6 +72,9 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 
 func attentionOf(s *httpapi.GroupSummary, refused map[string]string) attention.Group {
 	g := attention.Group{Name: s.Group, Empty: s.State == "Empty", Paused: s.Scaling != nil && s.Scaling.Paused, Refused: refused[s.Group]}
+	if s.Pause != nil {
+		g.Pause = s.Pause.Text()
+	}
 	switch s.Phase {
 	case httpapi.PhaseBothSides:
 		g.BothSides = s.Reason

@@ -38,6 +38,7 @@ func (rep *Reporter) EachGroup(ctx context.Context, visit func(httpapi.GroupSumm
 			Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange,
 			GroupHome: rep.parts.Homes.Describe(g.Group, false),
 			Scaling:   rep.parts.Streams.Describe(g.Group),
+			Pause:     coordinator.PauseJSON(g.Pause),
 		}
 		if measured := round.Group(g.Group); measured != nil {
 			summary.RecordLag = lagJSON(&measured.Amount, measured.Time)
@@ -108,7 +109,7 @@ func (rep *Reporter) describe(ctx context.Context, name string) (d coordinator.D
 func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 	g := httpapi.Group{
 		Group: d.Group, State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol, Generation: d.Generation, Leader: d.Leader,
-		Shared: rangeGroupJSON(d.Shared, ends), Staged: StagedJSON(d.Staged), Lanes: lanesJSON(d.Lanes),
+		Shared: rangeGroupJSON(d.Shared, ends), Staged: StagedJSON(d.Staged), Lanes: lanesJSON(d.Lanes), Pause: coordinator.PauseJSON(d.Pause),
 	}
 	for i := range d.Members {
 		g.Members = append(g.Members, memberJSON(d, i))

@@ -46,6 +46,7 @@ func (g *group) nextStep() step {
 		{"skip", 3, g.parked != "", g.skip},
 		{"scale to zero", 1, true, g.whileStopped(func() { time.Sleep(seconds(g.random, 1, 30)) })},
 		{"reset", 2, mayRepeat && !g.readsView, g.whileStopped(g.replay)},
+		{"pause", 3, g.side == daemon && !g.staysOnKafka(), g.pause},
 		{"delete", 1, mayLoseOffsets && g.parked == "", g.whileStopped(g.deleteGroup)},
 		{"change the order", 3, mayHaveLanes && g.lanes && g.parked == "" && mayRepeat, g.drawOrder}, // an output has no time of handling
 		{"export", 1, mayHaveLanes && g.parked == "", g.export},
@@ -321,11 +322,15 @@ func (g *group) commit(offsets kadm.Offsets) {
 	})
 }
 
-// replay takes a partition back by a few records. The offset may lie beyond parked records, which must be spared.
-func (g *group) replay() {
-	p := partition{topic: g.topic}
+// replayTarget takes a partition back by a few records. The offset may lie beyond parked records, which must be spared.
+func (g *group) replayTarget() (p partition, from int64) {
+	p = partition{topic: g.topic}
 	log := slices.DeleteFunc(slices.Clone(g.run.input.logsOf(p.topic)[p]), func(r record) bool { return r.key == g.parked })
-	from := log[max(0, g.history.handledPrefix(log)-1-g.random.IntN(10))].offset
+	return p, log[max(0, g.history.handledPrefix(log)-1-g.random.IntN(10))].offset
+}
+
+func (g *group) replay() {
+	p, from := g.replayTarget()
 	var offsets kadm.Offsets
 	offsets.AddOffset(p.topic, p.number, from, -1)
 	g.commit(offsets)

@@ -33,8 +33,12 @@ public final class Count {
     c.put(StreamsConfig.ACCEPTABLE_RECOVERY_LAG_CONFIG, Long.MAX_VALUE);
     c.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);
     c.put(StreamsConfig.consumerPrefix(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG), "earliest");
-    c.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), a.sessionMs());
-    c.put(StreamsConfig.consumerPrefix(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG), Lines.HEARTBEAT_MS);
+    if (a.variant.equals("streams")) {
+      c.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, "streams");
+    } else {
+      c.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), a.sessionMs());
+      c.put(StreamsConfig.consumerPrefix(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG), Lines.HEARTBEAT_MS);
+    }
     c.put(StreamsConfig.consumerPrefix(ConsumerConfig.MAX_POLL_RECORDS_CONFIG), Lines.MAX_POLL);
     Lines.login(c);
     if (!a.instance.isEmpty()) {
