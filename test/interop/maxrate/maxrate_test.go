@@ -1,6 +1,7 @@
 package maxrate
 
 import (
+	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -23,9 +24,11 @@ import (
 const (
 	rate    = 20
 	backlog = 10_000
-	// slack is the seconds of the rate by which a group may be ahead in any span. A driver that a busy machine has held up reports its
-	// records late, and all at once.
-	slack = 3
+	// slack is the seconds of the rate by which a group may be ahead in any span. librdkafka goes on fetching while a busy machine
+	// holds up its driver, for about as long. Without the limit a group would be 500 s ahead.
+	slack = 10
+	// startTime is for a JVM among many.
+	startTime = 5 * time.Minute
 )
 
 func TestMain(m *testing.M) {
@@ -111,9 +114,19 @@ func keepsToTheRate(t *testing.T, bed *testbed.Bed, client *suite.Client) {
 			require.GreaterOrEqual(c, handled, before+more)
 		})
 	}
-	set.Start(pods.Daemon)
+	start := func() {
+		p, began := set.Start(pods.Daemon), time.Now()
+		testbed.Until(t, startTime, testbed.Interval, "the new member works", func() error {
+			if p.Work() == 0 {
+				return errors.New("it has handled no record")
+			}
+			return nil
+		})
+		t.Logf("%s works after %v", p.Name, time.Since(began).Round(time.Second))
+	}
+	start()
 	handles(10 * rate)
-	set.Start(pods.Daemon)
+	start()
 	bed.Await("both members have lanes", func(c *assert.CollectT) {
 		_, onLanes := g.state()
 		require.Equal(c, 2, onLanes)
