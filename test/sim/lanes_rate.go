@@ -63,9 +63,10 @@ func (l *laneWorld) charge(records int) {
 	}
 }
 
-// rate returns the limit in force. A second group shares it, as if it had the same client ids.
+// rate returns the limit in force. A second group shares it, as if it had the same client ids. It may lie below the rate of the
+// producers, so consumers wait for it only until the faults end. The leader goes on taking the group for a limited one.
 func (l *laneWorld) rate() int32 {
-	if l.w.ep.Setting.Lanes.MaxRate == 0 {
+	if l.w.ep.Setting.Lanes.MaxRate == 0 || l.w.ended {
 		return 0
 	}
 	return l.w.cluster.observer.MaxRate(groupName)
