@@ -178,9 +178,14 @@ func (a *app) askAboutHabits(ctx context.Context, client *laneClient, group stri
 func (a *app) enableLanes(ctx context.Context, client *laneClient, group string, update lane.Update) error {
 	ctx, cancel := context.WithTimeout(ctx, client.flags.timeout)
 	defer cancel()
+	before, unknown := client.status(ctx, group)
 	g, err := client.set(ctx, group, update)
 	if err != nil {
 		return err
+	}
+	if unknown == nil && g.KeylessSpread && !before.KeylessSpread && !update.KeylessSpread {
+		a.warnf("some daemon of the cluster has not started with this release, so the lanes spread the records without a key, as in v0.5.0; " +
+			"once all have, repeat the command with --keyless ordered --order-by ''")
 	}
 	report, err := client.check(ctx, group)
 	if err != nil {

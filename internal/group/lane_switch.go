@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
@@ -55,8 +54,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		current = proposed.Switch()
 	}
 	next := update.Apply(current)
-	// The log has the newest layout only if every daemon knows it, even while a new leader has yet to learn the cluster version.
-	onlyV1 := !m.leader.Config.Reached(version.V2) && !image.NewLaneSwitch(name, current).V2
+	onlyV1 := !m.lanes.StoresV2(name)
 	tooEarly := onlyV1 && !next.FitV1()
 	if onlyV1 {
 		next = next.AsV1()

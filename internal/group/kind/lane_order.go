@@ -3,7 +3,6 @@ package kind
 import (
 	"strconv"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -68,7 +67,7 @@ func (s *LaneState) wantedOrder(im *image.Group) order.Rule {
 	mode, options := s.ConfiguredMode(im.Name), s.Options(im.Name)
 	wanted := im.Order
 	switch {
-	case !mode.Enabled() && im.Order == order.Rule{}, !s.leader.Config.Reached(version.V2):
+	case !mode.Enabled() && im.Order == order.Rule{}, !s.StoresV2(im.Name):
 	case im.HasWorkers():
 		wanted = order.Rule{}
 	case mode.Enabled():

@@ -3,6 +3,8 @@ package kind
 import (
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/trust"
 )
@@ -33,6 +35,12 @@ func (s *LaneState) NoMergeByDefault(group string) bool {
 // Options returns the options that are stored for a group. They remain while its lanes are off.
 func (s *LaneState) Options(group string) lane.Options {
 	return s.leader.Durable.LaneSwitch(group).Options
+}
+
+// StoresV2 reports whether a group's lanes may have the records of cluster version 2. Its switch can prove that while the cluster's version
+// is lower for a moment, because a new daemon has yet to announce its own.
+func (s *LaneState) StoresV2(group string) bool {
+	return s.leader.Config.Reached(version.V2) || image.NewLaneSwitch(group, s.leader.Durable.LaneSwitch(group)).V2
 }
 
 // Levels reports whether a group is on its way back to whole partitions, and keeps its lanes until they are level.

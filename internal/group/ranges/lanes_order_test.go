@@ -170,6 +170,16 @@ func TestLanesFromBeforeTheUpgradeKeepTheirOrder(t *testing.T) {
 	}
 }
 
+func TestADaemonThatHasYetToAnnounceItsVersionKeepsNoGroupFromItsOrder(t *testing.T) {
+	reached := version.V2
+	w := newLaneWorld(t, func(c *group.Config) { c.ClusterVersion = func() version.Version { return reached } })
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
+	reached = version.V1
+	w.add(3)
+	w.run(time.Minute)
+	require.Equal(t, noOrder, w.order())
+}
+
 func TestAParkInAStoppedGroupIsMeantByItsNextOrder(t *testing.T) {
 	w := newLaneWorld(t)
 	w.add(1)
