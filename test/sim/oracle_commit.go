@@ -55,6 +55,9 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		}
 		j.w.fail("a change of the group raised key %s in %s from %d to %d, above the log start %d", k.name, p, was.frontier, to, p.start)
 	case *image.OffsetCommit:
+		if r.Precondition.Simple && j.w.paused() && slices.Contains(p.view.resets, to) {
+			return // the operator has named the offset
+		}
 		if j.active {
 			who := j.holders[was.worker]
 			if who.plain && (r.Precondition.MemberID == "" || who.member == r.Precondition.MemberID) {

@@ -77,7 +77,7 @@ func (o *oracle) takeCommit(rec image.Record, outcome *image.Outcome) {
 // takeReset closes the records below an offset, except those of parked keys. The records from there on are owed again, unless a process
 // may still have a position of its own.
 func (o *oracle) takeReset(p *partition, to int64) {
-	replays := o.w.stopped() && p.cutWhen == 0 && o.w.ep.Setting.Retention > 0
+	replays := (o.w.stopped() || o.w.paused() && o.w.now > o.w.lanes.faultsEnd) && p.cutWhen == 0 && o.w.ep.Setting.Retention > 0
 	for at := p.start; at < p.end(); at++ {
 		r := &p.records[at]
 		switch {

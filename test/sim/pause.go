@@ -37,6 +37,8 @@ func withPauses(ep *Episode) *Episode {
 	return ep
 }
 
+func (w *world) paused() bool { return w.cluster.observer.Image().Group(groupName).IsPaused() }
+
 func (w *world) doPause(op Op) {
 	for p := range w.kafka.partitions {
 		if !p.view.stored && w.ep.Setting.Lanes.Latest { // the daemon would first commit its start, which is not played here
