@@ -151,6 +151,7 @@ func (g *group) awaitHome() {
 
 // A description is the part of a group's JSON that all releases since v0.4.0 have.
 type description struct {
+	Pause  *struct{}
 	Home   side
 	Reason string `json:"home_reason"`
 	Lag    *int64 `json:"lag_records"`
