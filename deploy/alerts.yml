@@ -173,6 +173,13 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} has {{ $value }} parked keys in {{ $labels.topic }}, whose records wait. See coordinatord keys list.
 
+      - alert: CoordinatordBadRecordsNotSkipped
+        expr: max by (job, group, reason) (coordinatord_unskipped_keys{reason!="exhausted"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Group {{ $labels.group }} has {{ $value }} keys that failed every retry, and stay parked ({{ $labels.reason }}). coordinatord keys list says why.
+
       - alert: CoordinatordParkedRecordsExpire
         expr: max by (job, group, topic) (coordinatord_parked_retention_used_ratio) > 0.5
         labels: {severity: critical}

@@ -244,7 +244,7 @@ func rangeCommitText(r *image.RangeCommit) string {
 		r.Group, r.Precondition.Generation, r.Precondition.MemberID, len(r.Topics), partitions, ranges, releases)
 }
 
-var parkOpNames = map[image.ParkOp]string{image.OpPark: "park", image.OpRetry: "retry", image.OpSkip: "skip", image.OpLose: "lose", image.OpDeliver: "deliver"}
+var parkOpNames = map[image.ParkOp]string{image.OpPark: "park", image.OpRetry: "retry", image.OpSkip: "skip", image.OpLose: "lose", image.OpDeliver: "deliver", image.OpAttempt: "attempt"}
 
 func parkUpdateText(r *image.ParkUpdate) string {
 	text := fmt.Appendf(nil, "ParkUpdate group=%q", r.Group)

@@ -114,17 +114,17 @@ func (a *app) parkKey(ctx context.Context, c *keyClient) error {
 		return err
 	}
 	switch k, err := c.parked(t); {
-	case err != nil:
+	case err != nil, c.asked.noRetry:
 	case k.Delivering:
 		if err := c.endDelivery(ctx, t); err != nil {
 			return err
 		}
 		k.Delivering = false
-		return a.printKeys(c, c.only(k), fmt.Sprintf("Ended the delivery that keys skip has begun: %s stays parked.", t))
+		return a.printKeys(c, c.only(k), fmt.Sprintf("Ended the delivery that keys skip or a retry has begun: %s stays parked.", t))
 	case !isJoined(k):
 		return a.printKeys(c, c.only(k), fmt.Sprintf("Nothing was changed: %s is parked already.", t))
 	}
-	change := laneconfig.KeyChange{Op: laneconfig.Park, Topic: t.topic, Partition: t.partition, Slot: t.slot}
+	change := laneconfig.KeyChange{Op: laneconfig.Park, Topic: t.topic, Partition: t.partition, Slot: t.slot, NoRetry: c.asked.noRetry}
 	if c.asked.offset >= 0 {
 		change.Offset = &c.asked.offset
 	}
@@ -139,6 +139,9 @@ func (a *app) parkKey(ctx context.Context, c *keyClient) error {
 		return errors.New("the key was parked, but the park has ended already; the leader's log says why")
 	}
 	text := fmt.Sprintf("Parked %s. Its records wait until keys retry or keys skip.", t)
+	if k.Retry != nil && k.Retry.Next != nil {
+		text = fmt.Sprintf("Parked %s. The group's --retry-after delivers it again; --no-retry prevents that.", t)
+	}
 	if k.Revoking {
 		text += "\nThat takes effect once its consumer has given it up, or has left the group. Restart a consumer that hangs."
 	}

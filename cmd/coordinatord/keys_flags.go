@@ -19,6 +19,7 @@ type keyFlags struct {
 	keyText, keyHex, slotHex string
 	partition                int32 // or a lane's number; -1: not given
 	offset                   int64 // -1: not given
+	noRetry                  bool
 	all, withEarlier         bool
 	resumesAfter, resumeSet  bool
 
@@ -40,6 +41,9 @@ func (f *keyFlags) register(cmd *cobra.Command) {
 		fs.StringVar(&f.keyHex, "key-hex", "", "the key's bytes in hexadecimal, in place of --key")
 		fs.Int32Var(&f.partition, "partition", -1, "the partition or lane; -1: search for the key")
 		fs.Int64Var(&f.offset, "offset", -1, "the offset of a record in --partition, in place of --key")
+	}
+	if f.op == laneconfig.Park {
+		fs.BoolVar(&f.noRetry, "no-retry", false, "exempt the key from the group's --retry-after, also if it is parked already")
 	}
 	if f.op == laneconfig.Retry {
 		fs.StringVar(&f.slotHex, "slot", "", "the slot that keys list shows, in place of --key")

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -58,6 +59,9 @@ func (a *app) printParked(keys []laneconfig.ParkedKey, withKeys bool) error {
 		if k.KeyError != "" {
 			notes = append(notes, prefixed("note: ", "a key is not shown: "+k.KeyError)+"\n")
 		}
+		if text := retryText(k.Retry); text != "" {
+			notes = append(notes, prefixed("note: ", fmt.Sprintf("slot %s of %s/%d %s", k.SlotHex, k.Topic, k.Partition, text))+"\n")
+		}
 		if k.RetentionNote != "" {
 			notes = append(notes, prefixed("note: ", "retention of "+k.Topic+": "+k.RetentionNote)+"\n")
 		}
@@ -70,6 +74,21 @@ func (a *app) printParked(keys []laneconfig.ParkedKey, withKeys bool) error {
 	return err
 }
 
+// retryText says what the policy for bad records does next with a key; "" if its row says enough.
+func retryText(r *laneconfig.KeyRetry) string {
+	switch {
+	case r == nil:
+		return ""
+	case r.Withheld != "":
+		return "has failed every retry, and stays parked: " + r.Withheld
+	case r.Next != nil:
+		return fmt.Sprintf("gets retry %d of %d from %s", r.Failures+1, r.Retries, timeText(r.Next))
+	case r.State == string(image.RetryNever):
+		return "is not retried, because of keys park --no-retry"
+	}
+	return ""
+}
+
 func parkedRow(k *laneconfig.ParkedKey) []any {
 	offset := func(n int64) any {
 		if n < 0 {
@@ -78,7 +97,9 @@ func parkedRow(k *laneconfig.ParkedKey) []any {
 		return n
 	}
 	state, waiting := "parked", optional(k.WaitingRecords)
-	if k.Delivering {
+	if k.Retry != nil && k.Retry.State == string(image.RetryRunning) {
+		state = k.Retry.State
+	} else if k.Delivering {
 		state = "delivering"
 	} else if k.Revoking {
 		state = "revoking"

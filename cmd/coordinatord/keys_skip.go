@@ -7,23 +7,14 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+	"github.com/coordinatord/coordinatord/internal/lane/deadletter"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
-	"github.com/coordinatord/coordinatord/keyrange"
-)
-
-const (
-	// Dead letters are sent in batches of deadLetterBatch bytes. A larger record goes alone, and the topic's own limit decides.
-	deadLetterBatch    = 256 << 10
-	maxDeadLetterBytes = 64 << 20
-
-	originHeader = "coordinatord.origin."
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 func (a *app) skipKey(ctx context.Context, c *keyClient) error {
@@ -34,7 +25,7 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 	if err := c.checkDeadLetterTopic(ctx, t.topic); err != nil {
 		return err
 	}
-	s := &skip{namedKey: t, offset: c.asked.offset, all: c.asked.all, withEarlier: c.asked.withEarlier, resumesAfter: c.asked.resumesAfter}
+	s := &skip{namedKey: t, order: c.state.Order, offset: c.asked.offset, all: c.asked.all, withEarlier: c.asked.withEarlier, resumesAfter: c.asked.resumesAfter}
 	if c.state.ResumesAfter && !s.resumesAfter && !c.asked.resumeSet {
 		s.resumesAfter = true
 		fmt.Fprintln(a.stderr, "The consumers were seen to resume after their committed offsets, so --resumes-after applies.")
@@ -53,9 +44,10 @@ func (a *app) skipKey(ctx context.Context, c *keyClient) error {
 		if err := c.change(ctx, change, true); err != nil { // a user who may not skip leaves no copies
 			return err
 		}
-		result.Copied, err = c.copyDeadLetters(ctx, t.slot, c.logOf(k).records(ctx, s.first, s.last+1))
+		copier := deadletter.Copier{Group: c.asked.group, Order: s.order, To: c.asked.to, NewClient: c.flags.client}
+		result.Copied, err = copier.Copy(ctx, t.slot, c.logOf(k).records(ctx, s.first, s.last+1))
 		if err != nil {
-			return fmt.Errorf("nothing was skipped: cannot copy to %s%s: %w", c.asked.to, copyHint(err), err)
+			return fmt.Errorf("nothing was skipped: cannot copy to %s%s: %w", c.asked.to, deadletter.Hint(err), err)
 		}
 		text = fmt.Sprintf("Copied %s to %s.\n%s", plural(result.Copied, "record"), c.asked.to, text)
 	}
@@ -136,6 +128,7 @@ func (a *app) awaitRevoked(ctx context.Context, c *keyClient, t *namedKey) (*lan
 // skip chooses the records to drop. A slot has one offset, so they can be dropped only once they are its first waiting ones.
 type skip struct {
 	*namedKey
+	order            order.Rule
 	offset           int64 // of the named record; -1: the first that waits
 	all, withEarlier bool
 	resumesAfter     bool
@@ -165,7 +158,7 @@ func (s *skip) choose(records iter.Seq2[*kgo.Record, error]) error {
 		switch {
 		case err != nil:
 			return err
-		case keyrange.Slot(r.Key, r.Offset) != s.slot:
+		case deadletter.Slot(s.order, r) != s.slot:
 			continue
 		case r.Offset < s.offset && !s.all && !s.withEarlier:
 			s.earlier++
@@ -220,76 +213,4 @@ func (c *keyClient) checkDeadLetterTopic(ctx context.Context, source string) err
 		return fmt.Errorf("nothing was skipped: the dead-letter topic %s must exist, and the user needs WRITE on it: %w", printable(c.asked.to), err)
 	}
 	return nil
-}
-
-func copyHint(err error) string {
-	switch {
-	case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.ClusterAuthorizationFailed):
-		return ", which needs WRITE on it"
-	case errors.Is(err, kerr.MessageTooLarge):
-		return ", which needs a higher max.message.bytes"
-	}
-	return ""
-}
-
-// deadLetterCodecs are by the compression type of a record's batch. One that had none is compressed too, for the sake of its new headers.
-var deadLetterCodecs = [8]kgo.CompressionCodec{
-	kgo.SnappyCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
-}
-
-// copyDeadLetters writes the records of a slot to --to, in order, and returns once all replicas have them. A record keeps its codec,
-// without which it may exceed the topic's limit.
-func (c *keyClient) copyDeadLetters(ctx context.Context, slot uint32, records iter.Seq2[*kgo.Record, error]) (copied int, err error) {
-	var batch []*kgo.Record
-	var producers [len(deadLetterCodecs)]*kgo.Client
-	defer func() {
-		for _, p := range producers {
-			if p != nil {
-				p.Close()
-			}
-		}
-	}()
-	batchBytes, producer := 0, c.client
-	for r, err := range records {
-		if err != nil {
-			return 0, err
-		}
-		if keyrange.Slot(r.Key, r.Offset) != slot {
-			continue
-		}
-		letter, size := c.deadLetter(r)
-		codec := r.Attrs.CompressionType()
-		if producers[codec] == nil {
-			producers[codec], err = c.flags.client(kgo.ProducerBatchMaxBytes(maxDeadLetterBytes), kgo.ProducerBatchCompression(deadLetterCodecs[codec]))
-			if err != nil {
-				return 0, err
-			}
-		}
-		if batchBytes+size > deadLetterBatch || producer != producers[codec] {
-			if err := producer.ProduceSync(ctx, batch...).FirstErr(); err != nil {
-				return 0, err
-			}
-			batch, batchBytes = nil, 0
-		}
-		producer = producers[codec]
-		batch = append(batch, letter)
-		batchBytes += size
-		copied++
-	}
-	return copied, producer.ProduceSync(ctx, batch...).FirstErr()
-}
-
-// deadLetter returns a copy that keeps no fetch response alive, and about its size. It gets a new timestamp, or retention could delete it
-// at once.
-func (c *keyClient) deadLetter(r *kgo.Record) (letter *kgo.Record, size int) {
-	letter = &kgo.Record{Topic: c.asked.to, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
-	origin := func(name string, value any) kgo.RecordHeader {
-		return kgo.RecordHeader{Key: originHeader + name, Value: fmt.Append(nil, value)}
-	}
-	for _, h := range append(slices.Clip(r.Headers), origin("group", c.asked.group), origin("topic", r.Topic), origin("partition", r.Partition),
-		origin("offset", r.Offset), origin("timestamp", r.Timestamp.UnixMilli())) {
-		letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: h.Key, Value: bytes.Clone(h.Value)})
-		size += len(h.Key) + len(h.Value)
-	}
-	return letter, size + len(r.Key) + len(r.Value)
 }

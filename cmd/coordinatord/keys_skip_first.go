@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/lane/deadletter"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // checkFirst fails unless a key's first waiting record, at the offset first, is the one that a skip without an offset means. If Kafka has
@@ -32,7 +32,7 @@ func (c *keyClient) checkFirst(ctx context.Context, k *laneconfig.ParkedKey, fir
 			return false
 		}
 		next++
-		found = !r.Attrs.IsControl() && keyrange.Slot(r.Key, r.Offset) == k.Slot
+		found = !r.Attrs.IsControl() && deadletter.Slot(c.state.Order, r) == k.Slot
 		return !found
 	})
 	if err != nil || found {

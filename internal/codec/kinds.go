@@ -77,6 +77,7 @@ const (
 	KindOrderedTable = 59 // as KindLaneTableExtended, with the rule of each number
 
 	KindPauseUpdate = 61 // begins, renews or ends the pause of a group
+	KindRetryUpdate = 64 // as KindParkUpdate, with the attempts of the policy for bad records
 )
 
 // ErrFormat means that a record was written by a newer release.

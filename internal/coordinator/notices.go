@@ -41,6 +41,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 	}
 	m.notices.WithLabelValues(string(event.RecordsGone)) // an alert on its increase would miss the first one
 	m.notices.WithLabelValues(string(event.ParkedRecordsGone))
+	m.notices.WithLabelValues(string(event.RecordDiverted))
 	m.notices.WithLabelValues(string(event.LanesRepeat))
 	m.notices.WithLabelValues(string(event.ProbeImpossible))
 	return n
@@ -56,7 +57,7 @@ func level(k event.NoticeKind) zapcore.Level {
 		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.ResetRepeats, event.LanesUnassigned,
 		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested, event.LanesFellBack, event.LanesWarning,
 		event.KeyParked, event.KeySkipped, event.ParkEnded, event.ParkSpared, event.ParkedRecordsGone, event.GroupPaused, event.GroupResumed,
-		event.TasksWithheld:
+		event.RetryEnded, event.RecordBlamed, event.RecordDiverted, event.TasksWithheld:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel

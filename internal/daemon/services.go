@@ -76,7 +76,7 @@ func (p *process) openServices(registry *registry, summaries *replicated.Value[s
 func (p *process) runServices() {
 	p.lanes.FollowRangeGroups()
 	p.scaling.Start(p.store.Load())
-	for _, run := range []func(context.Context){p.reporter.Run, p.fetches.Run, p.fence.Run, p.rates.Run, p.homes.Run, p.scaling.Run, p.views.Run} {
+	for _, run := range []func(context.Context){p.reporter.Run, p.fetches.Run, p.fence.Run, p.rates.Run, p.homes.Run, p.scaling.Run, p.views.Run, p.lanes.RunSkips} {
 		p.workers.Go(func() { run(p.ctx) })
 	}
 }

@@ -191,6 +191,14 @@ func (m *Machine) groupNamed(name string) *kind.Group {
 
 func stepProbe(g *kind.Group, p *kind.Probing) { ranges.StepProbe(g, p) }
 
+func stepRetries(g *kind.Group, p *kind.Probing) { ranges.StepRetries(g, p) }
+
+func (m *Machine) wantsRetries(name string) bool {
+	return ranges.WantsRetries(m.image.Group(name), m.lanes.Options(name).Retries)
+}
+
+func (m *Machine) retryNotes(name string) []string { return ranges.RetryNotes(m.groupNamed(name)) }
+
 // Readers returns who reads each lane of a group, for the judgement of its stalls; nil if it has no lanes.
 func (m *Machine) Readers(name string) progress.Readers {
 	if g := m.loaded[name]; g != nil {

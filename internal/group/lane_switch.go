@@ -76,6 +76,8 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 		refusal.Message = "this coordinator has no lanes"
 	case tooEarly:
 		refusal.Message = lane.OptionTooEarly
+	case next.SkipTo != "" && len(next.RetryAfter) == 0:
+		refusal.Message = lane.SkipNeedsRetries
 	case next.Mode.Enabled() && why != "":
 		refusal.Message = why
 	case next.MaxRate > 0 && m.lanesOnIn(name, next.Mode) && group.Image.HasWorkers():

@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane/probe"
 )
 
-// This file drives the probes. A group of any kind is watched, and becomes a range group only when its probe begins.
+// This file drives the probes, and the retries of parked keys. A group of any kind is watched, and becomes a range group only when its probe begins.
 
 // probeInterval is the longest time between two steps of a probe.
 const probeInterval = time.Second
@@ -20,7 +20,8 @@ const probeInterval = time.Second
 func (m *Machine) stepProbe(name string) (changed bool) {
 	r := &m.leader
 	p := m.lanes.Probes[name]
-	if !m.wantsProbe(name, p) {
+	watches, retries := m.wantsProbe(name, p), m.wantsRetries(name)
+	if !watches && !retries {
 		if p != nil {
 			r.Timers.Disarm(&p.Timer)
 			delete(m.lanes.Probes, name)
@@ -35,7 +36,14 @@ func (m *Machine) stepProbe(name string) (changed bool) {
 	}
 	r.Timers.Arm(&p.Timer, r.Now+probeInterval)
 	before := p.Version()
-	stepProbe(g, p)
+	if retries || p.Retrier.Busy() {
+		stepRetries(g, p)
+	}
+	if !watches {
+		p.Probe, p.Parks = probe.Probe{}, nil
+	} else if !p.Retrier.Disturbs() {
+		stepProbe(g, p)
+	}
 	return p.Version() != before
 }
 
@@ -61,16 +69,27 @@ func (m *Machine) listProbeLookups() {
 		for _, q := range m.lanes.Probes[name].Questions() {
 			if _, begun := byLog[q.Log]; !begun {
 				byLog[q.Log] = len(lookups)
-				of := event.GroupPartition{Group: name, Topic: q.Topic, ID: q.ID, Partition: q.Partition}
-				lookups = append(lookups, event.Backlog{GroupPartition: of, AskedAt: m.leader.Now, ForProbe: true, WithAborted: q.Aborted})
+				lookups = append(lookups, m.probeLookup(name, &q))
 			}
 			if b := &lookups[byLog[q.Log]]; q.Most > 0 {
 				b.List = q.Most
 				b.Ranges = append(b.Ranges, event.RangeBacklog{Range: q.Range, From: q.From})
 			}
 		}
+		for _, q := range m.lanes.Probes[name].Retrier.Questions() {
+			b := m.probeLookup(name, &q)
+			b.ForRetry, b.List = true, q.Most
+			b.Ranges = []event.RangeBacklog{{Range: q.Range, From: q.From}}
+			lookups = append(lookups, b)
+		}
 		m.leader.Effects.Lanes.Backlogs = lookups
 	}
+}
+
+// probeLookup returns the lookup for the log of a question.
+func (m *Machine) probeLookup(name string, q *probe.Question) event.Backlog {
+	of := event.GroupPartition{Group: name, Topic: q.Topic, ID: q.ID, Partition: q.Partition}
+	return event.Backlog{GroupPartition: of, AskedAt: m.leader.Now, ForProbe: true, WithAborted: q.Aborted}
 }
 
 // takeProbeLookups takes the results for the probe from those of one group, and returns the others.
@@ -94,12 +113,17 @@ func answerProbe(p *kind.Probing, b *event.Backlog, now time.Duration) {
 		Start: b.Start, End: b.Limit, Took: now - b.AskedAt,
 		Topic: b.Topic, ID: b.ID, Partition: b.Partition,
 	}
-	p.Take(&a, now)
+	take := func() { p.Take(&a, now) }
+	if b.ForRetry {
+		take = func() { p.Retrier.Take(&a) }
+	} else {
+		take()
+	}
 	for i, records := range b.Records {
 		r := &b.Ranges[i]
 		a.Question = probe.Question{Log: a.Log, Range: r.Range, From: r.From, Most: b.List, Aborted: b.WithAborted}
 		a.Next, a.Records = r.Next.Offset, records
-		p.Take(&a, now)
+		take()
 	}
 }
 
@@ -107,7 +131,7 @@ func answerProbe(p *kind.Probing, b *event.Backlog, now time.Duration) {
 func (m *Machine) probeInterest(name string) observe.Interest {
 	switch p := m.lanes.Probes[name]; {
 	case p == nil:
-	case p.Running():
+	case p.Running(), p.Retrier.Busy():
 		return observe.Probing
 	case p.Resting():
 		return observe.Backlog
@@ -123,6 +147,7 @@ func (m *Machine) noteReset(name string) {
 }
 
 func (m *Machine) describeProbe(d *event.LaneDescription) {
+	d.Notes = append(d.Notes, m.retryNotes(d.Group)...)
 	p := m.lanes.Probes[d.Group]
 	if p == nil {
 		return

@@ -23,6 +23,9 @@ type Retries struct {
 	RetryAfter []time.Duration `json:"retry_after,omitempty"`
 	// SkipTo is the topic that gets a record which has failed in all retries; "": no record is skipped.
 	SkipTo string `json:"then_skip_to,omitempty"`
+	// SkipFrom has the topics whose records may be copied: those of the group on which the operator had READ when it set SkipTo. The
+	// gateway fills it in. It is shared between copies.
+	SkipFrom []string `json:"skip_from,omitempty"`
 	// MaxSkips bounds the records that are skipped in an hour; 0: [DefaultMaxSkips].
 	MaxSkips int32 `json:"max_skips_per_hour,omitempty"`
 }
@@ -31,6 +34,9 @@ type Retries struct {
 func (r Retries) SkipsPerHour() int { return int(cmp.Or(r.MaxSkips, DefaultMaxSkips)) }
 
 func (r Retries) none() bool { return len(r.RetryAfter) == 0 && r.SkipTo == "" && r.MaxSkips == 0 }
+
+// SkipNeedsRetries refuses a policy that would skip a record without a retry.
+const SkipNeedsRetries = "--then-skip-to needs --retry-after, since a record is skipped only after its retries have failed; to end the policy, set both to ''"
 
 func (r Retries) validate() error {
 	if len(r.RetryAfter) > MaxRetries {
@@ -44,6 +50,8 @@ func (r Retries) validate() error {
 	switch {
 	case r.SkipTo != "" && !topicname.Legal(r.SkipTo):
 		return fmt.Errorf("%.250q is not a legal topic name", r.SkipTo)
+	case r.SkipTo == "" && len(r.SkipFrom) > 0:
+		return errors.New("topics to skip from need a topic to skip to")
 	case r.MaxSkips < 0:
 		return errors.New("the number of skips in an hour must not be negative")
 	}

@@ -193,6 +193,7 @@ func (u Update) Apply(s Switch) Switch {
 	replace(u, FieldMaxRate, &s.MaxRate, u.MaxRate)
 	replace(u, FieldRetryAfter, &s.RetryAfter, slices.Clone(u.RetryAfter))
 	replace(u, FieldSkipTo, &s.SkipTo, strings.Clone(u.SkipTo))
+	replace(u, FieldSkipTo, &s.SkipFrom, slices.Clone(u.SkipFrom))
 	replace(u, FieldMaxSkips, &s.MaxSkips, u.MaxSkips)
 	topics := slices.Clone(u.DeadLetterTopics)
 	for i, topic := range topics {

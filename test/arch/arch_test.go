@@ -23,7 +23,7 @@ var pureBesideGroup = []string{
 	"assignment", "keyrange",
 	"internal/ops/attention", "internal/ops/lag/stall",
 	"internal/auth/acl",
-	"internal/lane/balance", "internal/lane", "internal/lane/mark", "internal/lane/order", "internal/lane/trust", "internal/lane/probe", "internal/lane/progress", "internal/lane/whole",
+	"internal/lane/balance", "internal/lane", "internal/lane/mark", "internal/lane/order", "internal/lane/trust", "internal/lane/probe", "internal/lane/retry", "internal/lane/progress", "internal/lane/whole",
 	"internal/cluster/nodes", "internal/cluster/version",
 	"internal/codec", "internal/codec/consumerproto", "internal/codec/servername", "internal/codec/streamsproto", "internal/codec/topicname",
 	"internal/fetch", "internal/fetch/summary",

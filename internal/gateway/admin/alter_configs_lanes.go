@@ -59,6 +59,9 @@ func (cn *Conn) switchLanes(clientID string, r *kmsg.IncrementalAlterConfigsRequ
 	if refused, err := cn.mayAlterGroup(clientID, r.ResourceName); refused != nil || err != nil {
 		return refused, err
 	}
+	if refused, err := cn.maySkipTo(clientID, r.ResourceName, &update); refused != nil || err != nil {
+		return refused, err
+	}
 	if refused, err := cn.mayAlterTopics(clientID, update.DeadLetterTopics); refused != nil || err != nil || validateOnly {
 		return refused, err
 	}

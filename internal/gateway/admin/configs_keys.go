@@ -23,6 +23,8 @@ type KeyAdmin interface {
 	FindKey(ctx context.Context, group string, q laneconfig.KeyQuery) ([]laneconfig.PartitionSlots, error)
 	// ChangeKey logs the change with its user.
 	ChangeKey(ctx context.Context, group, user string, c laneconfig.KeyChange) error
+	// CheckSkipTarget refuses a dead-letter topic that the daemon could not use for a group. It returns the group's topics.
+	CheckSkipTarget(ctx context.Context, group, target string) (topics []string, err error)
 }
 
 // describesKeys reports whether a resource requests just one config, of parked keys or of the pause.

@@ -90,4 +90,9 @@ const (
 	ParkSpared        NoticeKind = "reset leaves parked records waiting"
 	ParkEnded         NoticeKind = "key can no longer be parked"
 	ParkedRecordsGone NoticeKind = "parked records deleted"
+	RetryBegun        NoticeKind = "retry begun"
+	RetryPassed       NoticeKind = "retry passed"
+	RetryEnded        NoticeKind = "retry did not pass"
+	RecordBlamed      NoticeKind = "record failed every retry"
+	RecordDiverted    NoticeKind = "record copied and skipped"
 )

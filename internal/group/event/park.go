@@ -24,6 +24,9 @@ type ChangePark struct {
 	// the slot's offset is at least From and below To.
 	From, To int64
 	Stay     bool // with OpSkip: the slot stays parked
+	// CopiedTo marks an OpSkip of the policy for bad records, and is the topic that has acknowledged the copy.
+	CopiedTo string
+	NoRetry  bool // with OpPark: the policy leaves the slot alone, which may be parked already
 
 	// OpDeliver gives a consumer the slot's records below To for this long, an hour at most. The slot stays parked. 0 ends a delivery.
 	For time.Duration

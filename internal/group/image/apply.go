@@ -179,6 +179,7 @@ func (st *State) applyImage(r *GroupImage) {
 	if r.Streams != nil {
 		st.restoreStreams(im, r.Streams)
 	}
+	im.Skips = slices.Clone(r.Skips)
 	im.setPositions(r.Positions)
 	im.setViewStarts(r.ViewStarts)
 	im.Order = r.Order.Clone()

@@ -62,7 +62,7 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *LaneTrust:
 		return appendLaneTrustRecord(dst, r)
 	case *ParkUpdate:
-		return appendParkUpdate(append(dst, codec.Format, codec.KindParkUpdate), r)
+		return appendParkRecord(dst, r)
 	case *LaneLevel:
 		return appendLaneLevel(append(dst, codec.Format, codec.KindLaneLevel), r)
 	case *PauseUpdate:
@@ -234,7 +234,9 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch, codec.KindSwitchV2:
 		rec = readLaneOptions(&r, kind)
 	case codec.KindParkUpdate:
-		rec = readParkUpdate(&r)
+		rec = readParkUpdate(&r, OpDeliver)
+	case codec.KindRetryUpdate:
+		rec = readRetryUpdate(&r)
 	case codec.KindOffsetRest, codec.KindOffsetSet:
 		rec = readOffsetRest(&r, kind)
 	case codec.KindAdvance:

@@ -42,7 +42,7 @@ func appendParkUpdate(dst []byte, r *ParkUpdate) []byte {
 	return dst
 }
 
-func readParkUpdate(r *reader) *ParkUpdate {
+func readParkUpdate(r *reader, lastOp ParkOp) *ParkUpdate {
 	u := &ParkUpdate{Group: r.Name(), Time: r.Varint()}
 	for range r.Count(minParkChangeBytes) {
 		c := ParkChange{
@@ -51,7 +51,7 @@ func readParkUpdate(r *reader) *ParkUpdate {
 		}
 		c.First, c.FirstKnown = unpackFirst(c.Offset)
 		c.Offset = max(c.Offset, -1)
-		if c.Op < OpPark || c.Op > OpDeliver || c.Cause > ParkedWithJoined || c.Partition < 0 {
+		if c.Op < OpPark || c.Op > lastOp || c.Cause > ParkedWithJoined || c.Partition < 0 {
 			r.Fail(codec.ErrRange)
 		}
 		u.Changes = append(u.Changes, c)

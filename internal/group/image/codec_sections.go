@@ -24,6 +24,7 @@ var sections = []section{
 	viewStartsSection,
 	orderSection,
 	pauseSection,
+	retriesSection,
 }
 
 // appendTaggedImage appends a whole group. One that needs no section keeps a kind that earlier releases read.

@@ -27,6 +27,7 @@ type Group struct {
 	Order        order.Rule  // gives the slots of its lanes, parks and progress their meaning
 	Pause        *Pause      // nil: the group is not paused; never changed, only replaced
 	ResetFence   int32       // the last generation or epoch whose commits could undo a reset during a pause; 0: there was none
+	Skips        []int64     // Unix milliseconds of the policy's skips in the hour up to its last one; never changed, only replaced
 
 	index map[string]int // member id → index in Members; nil for a small group
 	place int            // index in State.order
@@ -138,6 +139,7 @@ func (im *Group) fill(r *GroupImage) {
 	r.Order = im.Order
 	r.Pause, r.ResetFence = im.Pause, im.ResetFence
 	r.Staged = im.Staged
+	r.Skips = im.Skips
 	r.Consumers = im.Consumers
 	r.Streams = im.Streams
 }

@@ -75,6 +75,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.hasParks() {
 		h.bytes(appendParks(nil, r))
 	}
+	if hasRetries(r) {
+		h.bytes(appendRetries(nil, r))
+	}
 	if r.Consumers != nil {
 		h.bytes(appendConsumers(nil, r.Consumers))
 	}

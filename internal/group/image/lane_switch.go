@@ -107,7 +107,12 @@ func appendNewerOptions(dst []byte, o *lane.Options) []byte {
 	for _, wait := range o.RetryAfter {
 		dst = codec.AppendVarint(dst, int64(wait))
 	}
-	return codec.AppendVarint(codec.AppendString(dst, o.SkipTo), int64(o.MaxSkips))
+	dst = codec.AppendVarint(codec.AppendString(dst, o.SkipTo), int64(o.MaxSkips))
+	dst = binary.AppendUvarint(dst, uint64(len(o.SkipFrom)))
+	for _, topic := range o.SkipFrom {
+		dst = codec.AppendString(dst, topic)
+	}
+	return dst
 }
 
 func readNewerOptions(r *reader, o *lane.Options) {
@@ -118,6 +123,9 @@ func readNewerOptions(r *reader, o *lane.Options) {
 		o.RetryAfter = append(o.RetryAfter, time.Duration(r.Varint()))
 	}
 	o.SkipTo, o.MaxSkips = r.Name(), r.Int32()
+	for range r.Count(1) {
+		o.SkipFrom = append(o.SkipFrom, r.Name())
+	}
 }
 
 func readLaneOptions(r *reader, kind byte) *LaneSwitch {

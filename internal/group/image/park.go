@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -40,6 +41,8 @@ type Park struct {
 
 	// Before DeliverUntil, in Unix milliseconds, a consumer is to get the records below the offset DeliverBelow. Both are 0 at first.
 	DeliverBelow, DeliverUntil int64
+
+	Attempts lane.Attempts `json:",omitzero"`
 }
 
 // Range returns the range of the one slot.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -18,6 +19,7 @@ const (
 	OpSkip                      // raises a parked and released slot to To, if its offset is at least From and below To
 	OpLose                      // the same for records that the log has deleted, which Lost counts
 	OpDeliver                   // has a parked slot's records below To delivered before Until; without To it only sets that time
+	OpAttempt                   // stores Attempts, with a delivery of the records below To before Until
 )
 
 // ParkChange is one change of a parked slot.
@@ -35,6 +37,10 @@ type ParkChange struct {
 
 	First      int64 `json:",omitempty"` // with OpPark: see [Park.First]
 	FirstKnown bool  `json:",omitempty"`
+
+	// Attempts is stored by OpPark and OpAttempt. MaxSkips marks an OpSkip of the policy, which needs these attempts, and fewer skips in the last hour.
+	Attempts lane.Attempts `json:",omitzero"`
+	MaxSkips int32         `json:",omitempty"`
 }
 
 // ParkUpdate changes the parked slots of a group of any kind. It is stale, and has no effect, unless the image allows each change.
@@ -69,7 +75,7 @@ func (im *Group) allowsPark(c *ParkChange) bool {
 		return (committed || p != nil) && (c.Cause == ParkedWithJoined || im.CountParks() < MaxParks)
 	case k == nil:
 		return false
-	case c.Op == OpRetry, c.Op == OpDeliver:
+	case c.Op == OpRetry, c.Op == OpDeliver, c.Op == OpAttempt:
 		return true
 	}
 	at := p.Frontier.At(c.Slot).Offset
@@ -78,7 +84,7 @@ func (im *Group) allowsPark(c *ParkChange) bool {
 
 func (st *State) applyParkUpdate(r *ParkUpdate) Outcome {
 	im := st.groups[r.Group]
-	if im == nil || len(r.Changes) == 0 || slices.ContainsFunc(r.Changes, func(c ParkChange) bool { return !im.allowsPark(&c) }) {
+	if im == nil || len(r.Changes) == 0 || slices.ContainsFunc(r.Changes, func(c ParkChange) bool { return !im.allowsPark(&c) || !im.allowsRetry(&c, r.Time) }) {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	if im.Ranges == nil {
@@ -102,15 +108,27 @@ func (st *State) applyParkChange(im *Group, c *ParkChange, now int64) {
 	case c.Op == OpPark && k == nil:
 		i, _ := p.findPark(c.Slot)
 		p.Parks = slices.Insert(p.Parks, i, Park{Slot: c.Slot, Cause: c.Cause, Offset: c.Offset, First: c.First, FirstKnown: c.FirstKnown, Since: now})
+		p.Parks[i].Attempts = c.Attempts
 	case k == nil:
 	case c.Op == OpPark && k.Cause == ParkedWithJoined:
 		k.Cause, k.Offset = c.Cause, c.Offset
+		k.Attempts = c.Attempts
 		k.First, k.FirstKnown = c.First, c.FirstKnown
 	case c.Op == OpRetry:
 		p.dropParks(func(k Park) bool { return k.Slot == c.Slot })
 	case c.Op == OpDeliver:
 		k.DeliverBelow, k.DeliverUntil = cmp.Or(c.To, k.DeliverBelow), c.Until
+		if k.Attempts.Stage.Delivers() { // an operator takes over
+			k.Attempts.Stage = lane.Resting
+		}
+	case c.Op == OpAttempt:
+		k.Attempts = c.Attempts
+		k.DeliverBelow, k.DeliverUntil = c.To, c.Until
 	case c.Op == OpSkip, c.Op == OpLose:
+		if c.MaxSkips > 0 {
+			im.Skips = append(im.skipsInHour(now), now)
+			k.Attempts = lane.Attempts{Since: now}
+		}
 		k.Lost += c.Lost
 		if plant.SkipsBacklog {
 			p.Frontier.Raise(k.Range(), p.UnparkedFrontier().At(k.Slot))

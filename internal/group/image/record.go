@@ -124,6 +124,7 @@ type GroupImage struct {
 	Order      order.Rule  `json:",omitzero"`
 	Pause      *Pause      `json:",omitempty"`
 	ResetFence int32       `json:",omitempty"`
+	Skips      []int64     `json:",omitempty"`
 }
 
 // Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.

@@ -24,12 +24,25 @@ func (pl *Planner) planDeliveries(p *layout.Plan) {
 			}
 			pieces := slices.Clone(p.Pieces[p.Index[key]]) // joined partitions share theirs
 			if i := slices.Index(pieces, assignment.Piece{Range: k.Range()}); i >= 0 {
-				pieces[i].Worker = pl.recipient(pieces, pi.SoleOwner(k.Range()).Worker)
+				pieces[i].Worker = pl.recipientOf(k, pieces, pi.SoleOwner(k.Range()).Worker)
 			}
 			p.Pieces[p.Index[key]] = pieces
 			pl.replanBy(pl.leader.Now + time.Duration(k.DeliverUntil-pl.leader.Wall)*time.Millisecond)
 		}
 	}
+}
+
+// recipientOf returns who is to have a slot that is being delivered. owner has it now, and may be 0.
+func (pl *Planner) recipientOf(k image.Park, pieces []assignment.Piece, owner keyrange.Worker) keyrange.Worker {
+	if k.Attempts.Stage == lane.Released && pl.recipient(pieces, owner) != owner { // the record would take down one member after another
+		return 0
+	}
+	if p := pl.lanes.Probes[pl.group.Name]; p != nil && owner == 0 {
+		if mb := pl.host.Member(p.Retrier.Witness()); mb != nil && mb.Plain {
+			owner = mb.Workers[0].Number
+		}
+	}
+	return pl.recipient(pieces, owner)
 }
 
 // recipient returns a plain owner of some pieces, if possible the preferred one; 0 if they have none.
@@ -46,7 +59,7 @@ func (pl *Planner) recipient(pieces []assignment.Piece, preferred keyrange.Worke
 func (pl *Planner) deliveryHolds(key layout.Key, scope []lane.Client) (holds []lane.Hold) {
 	pi := pl.partitionOf(key)
 	for _, k := range pi.ParksIn(keyrange.Whole()) {
-		if k.DeliverBelow > 0 && (pl.leader.Wall < k.DeliverUntil+holdRenewal.Milliseconds() || !pi.FreeIn(k.Range())) {
+		if k.DeliverUntil > 0 && (pl.leader.Wall < k.DeliverUntil+holdRenewal.Milliseconds() || !pi.FreeIn(k.Range())) {
 			holds = append(holds, lane.Hold{
 				Group: pl.group.Name, Partition: key.Partition, Ranges: []keyrange.Range{k.Range()},
 				Offset: k.DeliverBelow, Until: renewedUntil(pl.leader.Wall), Clients: scope,

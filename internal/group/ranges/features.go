@@ -61,6 +61,15 @@ func StepProbe(g *kind.Group, p *kind.Probing) {
 	stuck.StepProbe(g, plannerOf(g), memberOf, p)
 }
 
+// WantsRetries is [stuck.WantsRetries].
+func WantsRetries(im *image.Group, policy lane.Retries) bool { return stuck.WantsRetries(im, policy) }
+
+// StepRetries is [stuck.StepRetries].
+func StepRetries(g *kind.Group, p *kind.Probing) { stuck.StepRetries(g, p) }
+
+// RetryNotes is [stuck.RetryNotes].
+func RetryNotes(g *kind.Group) []string { return stuck.RetryNotes(g) }
+
 // Readers is [stuck.Readers].
 func Readers(g *kind.Group) progress.Readers { return stuck.Readers(g) }
 

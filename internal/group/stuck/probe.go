@@ -59,7 +59,7 @@ func showParks(g *kind.Group, p *kind.Probing) {
 			p.Retried(probe.Culprit{Log: layout.NewKey(s.Topic, s.ID, s.Partition).ProbeLog(), Offset: s.Offset, Slot: s.Slot}, s.Committed)
 		}
 	}
-	p.Cancel("an operator has parked or retried a key")
+	p.Cancel("a key has been parked or retried")
 }
 
 func parkCulprit(g *kind.Group, pl *lanes.Planner, p *kind.Probing) {
@@ -139,24 +139,28 @@ func appendCut(positions []probe.Position, g *kind.Group, whole probe.Position) 
 		pi = im.Ranges.Partition(whole.Topic, whole.ID, whole.Partition)
 	}
 	for r := range pi.Cut() {
-		if len(pi.ParksIn(r)) > 0 {
-			continue
+		if len(pi.ParksIn(r)) == 0 {
+			positions = append(positions, positionIn(g, pi, whole, r))
 		}
-		at := whole
-		at.Range = r
-		if r != keyrange.Whole() {
-			low, _ := pi.Frontier.Low(r)
-			at.Committed = low.Offset
-		}
-		if pi != nil && im.Ranges.IsPlain(pi.SoleOwner(r).Worker) {
-			owner := &im.Members[im.Ranges.Holders[pi.SoleOwner(r).Worker].Member]
-			at.Owner = owner.MemberID
-			_, at.Held = g.Leader.Durable.LaneTable(at.Topic).HeldAt(lane.Client(owner.Client), lane.Lane{Partition: at.Partition, Range: r}, g.Leader.Wall)
-		}
-		addReading(g, &at)
-		positions = append(positions, at)
 	}
 	return positions
+}
+
+// positionIn returns a part of a partition, whose frontier may be nil.
+func positionIn(g *kind.Group, pi *image.PartitionImage, whole probe.Position, r keyrange.Range) probe.Position {
+	im, at := g.Image, whole
+	at.Range = r
+	if r != keyrange.Whole() {
+		low, _ := pi.Frontier.Low(r)
+		at.Committed = low.Offset
+	}
+	if pi != nil && im.Ranges.IsPlain(pi.SoleOwner(r).Worker) {
+		owner := &im.Members[im.Ranges.Holders[pi.SoleOwner(r).Worker].Member]
+		at.Owner = owner.MemberID
+		_, at.Held = g.Leader.Durable.LaneTable(at.Topic).HeldAt(lane.Client(owner.Client), lane.Lane{Partition: at.Partition, Range: r}, g.Leader.Wall)
+	}
+	addReading(g, &at)
+	return at
 }
 
 func addReading(g *kind.Group, at *probe.Position) {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
@@ -43,7 +44,9 @@ func changePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause ima
 			return
 		}
 		by := "the probe"
-		if cause == image.ParkedByOperator {
+		if c.CopiedTo != "" {
+			by = "the policy, after a copy to " + c.CopiedTo
+		} else if cause == image.ParkedByOperator {
 			by = "user " + strconv.Quote(c.User)
 		}
 		for i := range changes {
@@ -86,6 +89,11 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 	pi, park := g.Image.ParkAt(&change)
 	follows := park != nil && park.Cause == image.ParkedWithJoined && g.Image.Ranges.ParkOrigin(c.Partition, c.Slot) != ""
 	switch slot := slotText(&change); {
+	case c.NoRetry && !g.Leader.Config.Reached(version.V2):
+		return nil, refusePark("%s", lane.OptionTooEarly)
+	case c.Op == image.OpPark && park != nil && park.Cause != image.ParkedWithJoined && c.NoRetry && park.Attempts.Stage != lane.Manual:
+		change.Op, change.Attempts.Stage = image.OpAttempt, lane.Manual
+		change.To, change.Until = park.DeliverBelow, min(park.DeliverUntil, g.Leader.Wall)
 	case c.Op == image.OpPark && park != nil && park.Cause != image.ParkedWithJoined:
 		return nil, refusePark("%s is parked already", slot)
 	case c.Op == image.OpPark:
@@ -95,6 +103,9 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 			return nil, refusal
 		}
 		change.Cause, change.Offset = cause, max(c.Offset, -1)
+		if c.NoRetry {
+			change.Attempts.Stage = lane.Manual
+		}
 		if c.Offset < 0 {
 			change.First, change.FirstKnown = min(max(c.First, 0), math.MaxInt64-1), true
 		}
@@ -113,11 +124,14 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 		change.From, change.To = pi.Frontier.At(c.Slot).Offset, c.To
 		change.Until = g.Leader.Wall + min(c.For, maxDelivery).Milliseconds()
 	case c.Op == image.OpSkip:
-		if refusal := checkSkip(g.Image, pi, *park, c); refusal.Code != image.None {
+		if refusal := checkSkip(g, pi, *park, c); refusal.Code != image.None {
 			refusal.Message = slot + " " + refusal.Message
 			return nil, refusal
 		}
 		change.From, change.To = c.From, c.To
+		if c.CopiedTo != "" {
+			change.Attempts, change.MaxSkips = park.Attempts, int32(g.LaneState.Options(g.Name).SkipsPerHour())
+		}
 		if !c.Stay && !follows {
 			return []image.ParkChange{change, parkChangeOf(image.OpRetry, layout.KeyOf(pi), c.Slot)}, event.ChangeParkResult{}
 		}
@@ -125,16 +139,18 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 	return []image.ParkChange{change}, event.ChangeParkResult{}
 }
 
-func checkSkip(im *image.Group, pi *image.PartitionImage, park image.Park, c *event.ChangePark) event.ChangeParkResult {
+func checkSkip(g *kind.Group, pi *image.PartitionImage, park image.Park, c *event.ChangePark) event.ChangeParkResult {
 	switch at := pi.Frontier.At(park.Slot).Offset; {
-	case !im.Released(pi, park):
+	case !g.Image.Released(pi, park):
 		return event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "has yet to be released by its member"}
-	case im.Uncommitted(pi):
+	case g.Image.Uncommitted(pi):
 		return refusePark("has no committed offset")
 	case at >= c.To:
 		return refusePark("is at offset %d, so the records below %d do not wait any more; nothing was dropped", at, c.To)
 	case at < c.From:
 		return refusePark("has gone back to offset %d, so records below %d may wait too; nothing was dropped", at, c.From)
+	case c.CopiedTo != "":
+		return checkBlame(g, c)
 	}
 	return event.ChangeParkResult{}
 }
@@ -233,10 +249,15 @@ func noticePark(g *kind.Group, c *image.ParkChange, why string) {
 		}
 	case image.OpSkip:
 		n.Kind = event.KeySkipped
+		if c.MaxSkips > 0 {
+			n.Kind = event.RecordDiverted
+		}
+	case image.OpAttempt:
+		n.Kind, n.Reason = event.KeyParked, n.Reason+", without retries"
 	case image.OpLose:
 		n.Kind = event.ParkedRecordsGone
 	}
-	if c.To > 0 {
+	if c.To > 0 && c.Op != image.OpAttempt {
 		n.Subject = n.Subject.Between(c.From, c.To)
 		n.Reason += fmt.Sprintf(", offsets %d to %d", c.From, c.To-1)
 	}

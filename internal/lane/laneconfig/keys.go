@@ -80,11 +80,24 @@ type ParkedKey struct {
 	RetentionSeconds *float64 `json:"retention_seconds,omitempty"`
 	RetentionNote    string   `json:"retention_note,omitempty"` // why that is absent, or the record may go sooner
 
+	Retry *KeyRetry `json:"retry,omitempty"` // absent: the group has no policy for it
+
 	// Keys are data; under a rule by a header they are its values. The daemon never sets these; the commands read them with the user's own login.
 	Key      string `json:"key,omitempty"` // if it is UTF-8
 	KeyHex   string `json:"key_hex,omitempty"`
 	NullKey  bool   `json:"null_key,omitempty"`
 	KeyError string `json:"key_error,omitempty"` // why the key is not known
+}
+
+// KeyRetry says what the policy for bad records does with a parked key.
+type KeyRetry struct {
+	// State is manual, scheduled, retrying or skipping. For a key that stays parked after its last retry it is exhausted, unproven, limit,
+	// refused or copy_failed.
+	State    string     `json:"state"`
+	Failures int        `json:"failures"`           // of its first waiting record
+	Retries  int        `json:"retries"`            // in the schedule
+	Next     *time.Time `json:"next,omitempty"`     // it is not delivered before
+	Withheld string     `json:"withheld,omitempty"` // why it stays parked after its last retry
 }
 
 // Repeats bounds the processed records that come again if the group's partitions are read whole.
@@ -123,6 +136,7 @@ type KeyChange struct {
 	Slot      uint32   `json:"slot"`
 	OrderBy   string   `json:"order_by,omitempty"` // of the rule by which the slot was found; absent: key
 	Offset    *int64   `json:"offset,omitempty"`   // Park: the record that the operator has named
+	NoRetry   bool     `json:"no_retry,omitempty"` // Park: the policy for bad records leaves the key alone
 	// Skip drops the slot's records below To, if it is committed at From or later.
 	From int64 `json:"from,omitempty"`
 	To   int64 `json:"to,omitempty"`
@@ -145,6 +159,8 @@ func ParseKeyChange(text string) (c KeyChange, err error) {
 		return c, fmt.Errorf("%.250q is not a legal topic name", c.Topic)
 	case c.Partition < 0 || c.Offset != nil && *c.Offset < 0:
 		return c, errors.New("partition and offset must not be negative")
+	case c.NoRetry && c.Op != Park:
+		return c, errors.New("no_retry needs the op park")
 	case c.Millis < 0 || c.Millis > math.MaxInt64/int64(time.Millisecond):
 		return c, errors.New("millis is out of range")
 	case c.Op == Skip && c.To <= max(c.From, 0):

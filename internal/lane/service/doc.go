@@ -9,5 +9,6 @@
 //     lanes.
 //   - The lane switch and the changes of parked keys arrive as group configs. The gateway has Kafka authorize them, and this package sends
 //     them to the leader.
+//   - The leader copies a record that has failed all its retries to the group's dead-letter topic, and then has it skipped.
 //   - A daemon whose lane tables may be stale serves no partition number that could have become a lane meanwhile.
 package service

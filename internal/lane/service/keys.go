@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
@@ -132,6 +134,9 @@ func (svc *Service) searchKey(ctx context.Context, group string, q *laneconfig.K
 
 // ChangeKey implements gateway.LaneAdmin.
 func (svc *Service) ChangeKey(ctx context.Context, group, user string, c laneconfig.KeyChange) error {
+	if c.NoRetry && svc.node.ClusterVersion() < version.V2 { // an older leader would drop the field, and report success
+		return refuseKeys(image.InvalidRequest, "%s", lane.OptionTooEarly)
+	}
 	r, err := opKeyChange.AtLeader(ctx, svc.cfg.Admin, keyRequest{&keyChange{group, user, c}})
 	if r.Refusal != nil {
 		return r.Refusal
@@ -169,7 +174,7 @@ func (svc *Service) storeKeyChange(ctx context.Context, group, user string, c la
 	}
 	change := event.ChangePark{
 		Op: parkOps[c.Op], Group: group, Topic: c.Topic, ID: c.TopicID, Partition: c.Partition, Slot: c.Slot, Offset: -1, From: c.From, To: c.To, User: user,
-		OrderBy: c.OrderBy, For: time.Duration(c.Millis) * time.Millisecond,
+		OrderBy: c.OrderBy, For: time.Duration(c.Millis) * time.Millisecond, NoRetry: c.NoRetry,
 	}
 	if c.Offset != nil {
 		change.Offset = *c.Offset
@@ -203,7 +208,7 @@ func isStored(loop *coordinator.Loop, c *event.ChangePark) (stored bool) {
 		case c.Topic == "":
 			stored = !im.HasParks()
 		case c.Op == image.OpPark:
-			stored = park != nil
+			stored = park != nil && (!c.NoRetry || park.Attempts.Stage == lane.Manual)
 		default:
 			stored = committed && park == nil && offset >= c.To
 		}

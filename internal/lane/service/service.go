@@ -100,6 +100,8 @@ type Service struct {
 
 	placements placements
 	sampling   chan struct{} // has an element for each sample that is being read
+
+	copyFailures copyFailures
 }
 
 // New registers the service's peer operations.

@@ -57,6 +57,7 @@ type Group struct {
 	Pause      string // an operator's
 	Stalls     []stall.Stall
 	ParkedKeys int
+	Unskipped  string // how many of them have failed every retry, and why they stay parked
 	Findings   []lane.Finding
 	LaneLimits []string // the other reasons for which lanes are withheld
 }
@@ -82,7 +83,11 @@ func (l *List) Add(g *Group) {
 		add(problem, detail, describe)
 	}
 	if g.ParkedKeys > 0 {
-		add(Parked, "the records of "+Count(g.ParkedKeys, "key")+" wait for keys retry or keys skip", "keys list")
+		detail := "the records of " + Count(g.ParkedKeys, "key") + " wait for keys retry or keys skip"
+		if g.Unskipped != "" {
+			detail += "; " + g.Unskipped
+		}
+		add(Parked, detail, "keys list")
 	}
 	if i := slices.IndexFunc(g.Findings, func(f lane.Finding) bool { return f.Kind != lane.Warning }); i >= 0 {
 		add(LanesWithheld, g.Findings[i].Text, "lanes check")

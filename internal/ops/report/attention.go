@@ -39,6 +39,7 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 	for _, app := range rep.parts.Streams.Knowledge().Witnessed {
 		unlisted[app.Name] = true
 	}
+	withheld := rep.withheldSkips()
 	survey := &rep.lastLag().Survey
 	a := httpapi.Attention{GroupsByState: make(map[string]int)}
 	err = rep.EachGroup(ctx, func(s httpapi.GroupSummary) {
@@ -49,7 +50,7 @@ func (rep *Reporter) Attention(ctx context.Context) (httpapi.Attention, error) {
 			g.Stalls = slices.Concat(survey.Stalls[s.Group], survey.Doubts[s.Group])
 			g.Waiting = cmp.Or(g.Waiting, rep.parts.Homes.StuckReturn(s.Group))
 			g.Unguarded = rep.parts.Homes.Unguarded(s.Group)
-			g.ParkedKeys = parked.Keys[s.Group]
+			g.ParkedKeys, g.Unskipped = parked.Keys[s.Group], withheldText(withheld[s.Group])
 			if d := withLanes[s.Group]; d != nil {
 				g.Findings, g.LaneLimits = d.Findings, d.Limits
 			}

@@ -84,7 +84,7 @@ func (rep *Reporter) Group(ctx context.Context, name string) (httpapi.Group, boo
 		g.Reason = missing.Error()
 	}
 	addUncommitted(&g, &measured, topics)
-	g.Parked = rep.parkedJSON(d.Parked, &measured)
+	g.Parked = rep.parkedJSON(g.Group, d.Parked, &measured)
 	excludeParked(&g, &measured)
 	addRecordLag(&g, &measured, rep.lastLag().History(name))
 	g.Stalls = stallsJSON(rep.lastLag().Stalls(&measured))

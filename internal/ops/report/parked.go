@@ -29,6 +29,9 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 	rep.node.Loop().ReadImage(func(st *image.State) {
 		im := st.Group(group)
 		list.Spread, list.Uneven = im.Spread(), unevenPartitions(st, im)
+		if im != nil {
+			list.Order = im.Order
+		}
 		for i := 0; im != nil && i < len(im.Members); i++ { // members that keep crashing seldom have an assignment
 			list.Topics = append(list.Topics, im.TopicsOf(i)...)
 		}
@@ -42,7 +45,7 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 	if len(d.Parked) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, parkedTimeout)
 		defer cancel()
-		list.Keys = rep.parkedJSON(d.Parked, new(rep.measure(ctx, &d, nil)))
+		list.Keys = rep.parkedJSON(group, d.Parked, new(rep.measure(ctx, &d, nil)))
 		rep.node.Loop().ReadImage(func(st *image.State) { list.ResumesAfter = st.LaneTrust(group).ResumesAfter })
 	}
 	return list, nil
@@ -82,7 +85,7 @@ func (rep *Reporter) ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups,
 	return laneconfig.ParkedGroups{Keys: keys}, nil
 }
 
-func (rep *Reporter) parkedJSON(slots []image.ParkedSlot, measured *lag.GroupLag) (keys []laneconfig.ParkedKey) {
+func (rep *Reporter) parkedJSON(group string, slots []image.ParkedSlot, measured *lag.GroupLag) (keys []laneconfig.ParkedKey) {
 	for _, s := range slots {
 		k := laneconfig.ParkedKey{
 			Topic: s.Topic, Partition: s.Partition, Slot: s.Slot, SlotHex: fmt.Sprintf("%08x", s.Slot), Cause: s.Cause.String(),
@@ -98,6 +101,7 @@ func (rep *Reporter) parkedJSON(slots []image.ParkedSlot, measured *lag.GroupLag
 		}
 		keys = append(keys, k)
 	}
+	rep.addRetries(group, slots, keys)
 	return keys
 }
 

@@ -81,7 +81,7 @@ func (rep *Reporter) Attach(parts Parts, metrics prometheus.Registerer) {
 		Interval: rep.cfg.LagInterval,
 		Groups:   func(ctx context.Context) ([]lag.Group, error) { return rep.progress(ctx) },
 	}
-	metrics.MustRegister(lagCollector{rep.lastLag, rep.cfg.LagMaxGauges}, parkedCollector{rep.lastLag, rep.retentionOf})
+	metrics.MustRegister(lagCollector{rep.lastLag, rep.cfg.LagMaxGauges}, parkedCollector{rep.lastLag, rep.retentionOf}, retriesCollector{rep})
 }
 
 // Run measures lag until ctx ends.
