@@ -285,7 +285,7 @@ targets:
   - name: interop-stuck ## part: one bad record in six clients; its key is parked by hand and by the probe (INTEROP=quick: a few rows; ROWS=regexp; DAEMON: another binary; TRACE: a directory for timelines)
     tools: *clients
     dir: test/interop
-    run: suite -parallel 20 -timeout 45m ${quick:+-short} ./stuck -daemon "$DAEMON" -timelines "$TRACE" -rows "$ROWS" $PART
+    run: suite -parallel 20 -timeout 45m ${quick:+-short} ./stuck -skip TestPolicy -daemon "$DAEMON" -timelines "$TRACE" -rows "$ROWS" $PART
     jobs: [{name: quick-stuck, tier: gate, with: INTEROP=quick, shared: true}, {tier: full}]
   - name: interop-max-rate ## part: five clients with both group protocols keep to --max-rate, on a whole partition and on lanes
     tools: *clients
@@ -296,6 +296,11 @@ targets:
     tools: *clients
     dir: test/interop
     run: suite -parallel 6 -timeout 30m ./pause
+    jobs: [{tier: full}]
+  - name: interop-retry ## part: --retry-after and --then-skip-to with a bad record in five clients and both protocols (ROWS=regexp; TRACE: a directory for timelines)
+    tools: *clients
+    dir: test/interop
+    run: suite -parallel 20 -timeout 20m ./stuck -run TestPolicy -timelines "$TRACE" -rows "$ROWS"
     jobs: [{tier: full}]
   - name: interop-lag ## part: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
     tools: *clients

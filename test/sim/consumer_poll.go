@@ -180,7 +180,7 @@ func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
 	if !h.fetched {
 		h.first = h.next
 	}
-	if !h.fetched && w.ep.Setting.Lanes.ParkAfter > 0 {
+	if !h.fetched && (w.ep.Setting.Lanes.ParkAfter > 0 || w.ep.Setting.Lanes.Retries) {
 		w.lanes.fetchers = append(w.lanes.fetchers, h)
 	}
 	h.fetched = true

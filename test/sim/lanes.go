@@ -26,6 +26,7 @@ type LaneSetting struct {
 	Lag        time.Duration // mean time after which a daemon has applied a table
 	ParkAfter  time.Duration // 0: no probes
 	MaxRate    int32         // that most switches set; 0: none does
+	Retries    bool          // the group has a policy for bad records
 
 	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.
 	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
@@ -186,6 +187,7 @@ func (l *laneWorld) switchGroup(name string) {
 	admin, mode := newProcess(l.w, 0), l.modes[name]
 	options := &lane.Options{Merge: mode == lane.On} // these groups merge anyway; it takes both formats of the switch through the faults
 	options.ParkAfter = l.w.ep.Setting.Lanes.ParkAfter
+	options.Retries = l.policy()
 	options.Force = l.forced
 	options.MaxRate = l.drawRate()
 	force := l.w.ep.Setting.Retention == 0 || l.dice.chance(500) // in the world of operators, half of the switches wait for the slowest lane

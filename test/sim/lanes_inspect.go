@@ -48,7 +48,7 @@ func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
 			continue
 		}
 		q.Own, q.Version = true, 17
-		if c.w.ep.Setting.Lanes.ParkAfter > 0 {
+		if c.w.ep.Setting.Lanes.ParkAfter > 0 || c.w.ep.Setting.Lanes.Retries {
 			q.Fetched, q.Last = h.fetched, h.next
 			q.Served = h.next
 		}

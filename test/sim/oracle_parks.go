@@ -19,6 +19,7 @@ func (o *oracle) judgeParks(rec image.Record) {
 	update, _ := rec.(*image.ParkUpdate)
 	if update != nil {
 		o.judgeBlame(update)
+		o.judgeAttempts(update)
 	}
 	var now []parkView
 	for _, s := range w.parked() {

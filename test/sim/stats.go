@@ -102,6 +102,8 @@ const (
 	RecordSkipped
 	ParkDelivered
 	RecordBlamed
+	RecordRetried
+	RetriesExhausted
 	OffsetDeleted
 	OffsetExpired
 	OffsetExported
@@ -142,7 +144,8 @@ var eventNames = [events]string{
 	"order changed", "split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
 	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
 	"slow record", "late member relieved", "group balanced and steady", "key parked", "key retried", "parked record skipped",
-	"parked key delivered in part", "record blamed", "offset deleted", "offset expired", "offset exported", "offset imported", "group paused",
+	"parked key delivered in part", "record blamed", "record retried by the policy", "record blamed by its retries",
+	"offset deleted", "offset expired", "offset exported", "offset imported", "group paused",
 	"seek past an undelivered record", "seek past a bad record", "row written by a sink", "fetch refused by the fence", "episode with a skip found",
 	"lane granted again", "member challenged", "chosen offset committed", "episode with a challenge failed", "daemon killed", "daemon stopped",
 }

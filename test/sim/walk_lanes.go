@@ -110,12 +110,12 @@ func startLanes(seed uint64) (dice, *profile) {
 
 // LaneProfiles returns the names of the worlds of lanes.
 func LaneProfiles() []string {
-	return append(names(slices.Concat(laneProfiles, habitProfiles)), stallsProfile.name, workProfile.name, parksWorld, probesWorld, operatorsWorld, pausesWorld)
+	return append(names(slices.Concat(laneProfiles, habitProfiles)), stallsProfile.name, workProfile.name, parksWorld, probesWorld, operatorsWorld, pausesWorld, retriesWorld)
 }
 
 // WalkLanes makes the episode of lanes of a seed.
 func WalkLanes(seed uint64) *Episode {
-	return withPauses(withRate(withProbes(withParks(walkLanes(seed)))))
+	return withRetries(withPauses(withRate(withProbes(withParks(walkLanes(seed))))))
 }
 
 func walkLanes(seed uint64) *Episode {
@@ -206,5 +206,5 @@ func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (
 func isOfWorld(seed uint64, name string) bool {
 	_, p := startLanes(seed)
 	return name == "" || name == p.name || name == parksWorld && hasParks(seed) || name == probesWorld && hasProbes(seed) ||
-		name == pausesWorld && hasPauses(seed)
+		name == pausesWorld && hasPauses(seed) || name == retriesWorld && hasRetries(seed)
 }

@@ -67,9 +67,11 @@ func (im *Group) ParkAt(c *ParkChange) (*PartitionImage, *Park) {
 	return p, nil
 }
 
-func (im *Group) allowsPark(c *ParkChange) bool {
+func (im *Group) allowsPark(c *ParkChange, now int64) bool {
 	p, k := im.ParkAt(c)
 	switch {
+	case !im.allowsRetry(c, k, now):
+		return false
 	case c.Op == OpPark:
 		_, committed := im.Committed(c.Topic, c.ID, c.Partition)
 		return (committed || p != nil) && (c.Cause == ParkedWithJoined || im.CountParks() < MaxParks)
@@ -84,7 +86,7 @@ func (im *Group) allowsPark(c *ParkChange) bool {
 
 func (st *State) applyParkUpdate(r *ParkUpdate) Outcome {
 	im := st.groups[r.Group]
-	if im == nil || len(r.Changes) == 0 || slices.ContainsFunc(r.Changes, func(c ParkChange) bool { return !im.allowsPark(&c) || !im.allowsRetry(&c, r.Time) }) {
+	if im == nil || len(r.Changes) == 0 || slices.ContainsFunc(r.Changes, func(c ParkChange) bool { return !im.allowsPark(&c, r.Time) }) {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	if im.Ranges == nil {

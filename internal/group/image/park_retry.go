@@ -93,9 +93,9 @@ func (im *Group) skipsInHour(now int64) []int64 {
 	return slices.DeleteFunc(slices.Clone(im.Skips), func(at int64) bool { return at <= now-time.Hour.Milliseconds() })
 }
 
-// allowsRetry has the conditions that the policy adds to those of [Group.allowsPark].
-func (im *Group) allowsRetry(c *ParkChange, now int64) bool {
-	switch _, k := im.ParkAt(c); {
+// allowsRetry has the conditions that the policy adds to those of [Group.allowsPark]. k is the change's park, or nil.
+func (im *Group) allowsRetry(c *ParkChange, k *Park, now int64) bool {
+	switch {
 	case k != nil && c.Op == OpAttempt:
 		return k.Attempts.Stage != lane.Manual
 	case k != nil && c.Op == OpSkip && c.MaxSkips > 0:

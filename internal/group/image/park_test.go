@@ -42,6 +42,7 @@ func parkSamples(id TopicID, others map[string]Record) map[string]Record {
 			{Kind: ChangeMergeRange, Topic: "orders", ID: id, Range: keyrange.Range{Hi: 76}, Until: -1},
 		}},
 	}
+	maps.Copy(samples, retrySamples(id, parked))
 	maps.Copy(samples, replaySamples(id, others))
 	return samples
 }

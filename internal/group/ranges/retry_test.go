@@ -96,7 +96,7 @@ func TestABadRecordIsRetriedAloneOnScheduleAndThenBlamed(t *testing.T) {
 				w.await("a failure", func() bool { return w.slotAt(bad).Attempts.Failures == 1 })
 				require.False(t, w.divert(bad), "a retry is left")
 				w.run(19 * time.Second)
-				require.Equal(t, 1, w.failures, "before the second time")
+				require.Equal(t, 1, w.failures, "before the second time: %+v", w.told)
 				w.awaitOutlook(bad, image.SkipDue)
 				require.Equal(t, 2, w.failures)
 				require.Zero(t, w.noticed(event.ProbeBegun))

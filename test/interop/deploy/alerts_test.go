@@ -33,6 +33,7 @@ var sick = map[string]string{
 	"CoordinatordLagOmitted":           `coordinatord_lag_omitted{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordLagUnknown":           `coordinatord_lag_unknown{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordKeyParked":            `coordinatord_parked_keys{job="coordinatord",instance="a",group="g",topic="t"} 1x400`,
+	"CoordinatordBadRecordsNotSkipped": `coordinatord_unskipped_keys{job="coordinatord",instance="a",group="g",reason="limit"} 1x400`,
 	"CoordinatordFewParksLeft":         `coordinatord_parks_left{job="coordinatord",instance="a"} 150x400`,
 	"CoordinatordManyKeysParked":       `coordinatord_parked_keys{job="coordinatord",instance="a",group="g",topic="t"} 16x400`,
 	"CoordinatordParkedRecordsExpire":  `coordinatord_parked_retention_used_ratio{job="coordinatord",instance="a",group="g",topic="t"} 0.6x400`,

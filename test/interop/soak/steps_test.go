@@ -43,6 +43,7 @@ func (g *group) nextStep() step {
 		{"limit the rate", 2, mayHaveLanes && g.lanes, g.limitRate},
 		{"park", 3, mayHaveLanes && g.parked == "" && g.order == byKey, g.park},
 		{"retry", 3, g.parked != "", g.retry},
+		{"retry by policy", 3, g.parked != "", g.retryByPolicy},
 		{"skip", 3, g.parked != "", g.skip},
 		{"scale to zero", 1, true, g.whileStopped(func() { time.Sleep(seconds(g.random, 1, 30)) })},
 		{"reset", 2, mayRepeat && !g.readsView, g.whileStopped(g.replay)},
