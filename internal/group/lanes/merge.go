@@ -153,8 +153,8 @@ func (mg *merger) beginMerge(cp *copartitioned) {
 	m := &merge{keys: cp.keys, phase: holding, releasedAt: notReleased, since: mg.leader.Now}
 	mg.raiseSlack(m)
 	switch caughtUp := mg.caughtUp(cp, nil); {
-	case cp.mustMerge == "" && (mg.leader.Now < mg.mergeAt || !caughtUp && mg.hasRetried(cp.keys...) || mg.doubts.WhyUnsecured() != ""):
-		// An ordinary merge waits for the delay after a failed attempt, for the backlog of a retried key, and for positions in doubt.
+	case cp.mustMerge == "" && (mg.leader.Now < mg.mergeAt || !caughtUp && mg.hasRetried(cp.keys...) || mg.doubts.WhyUnsecured() != "" || mg.isRetrying()):
+		// An ordinary merge waits for the delay after a failed attempt, for a retry and the backlog of its key, and for positions in doubt.
 		return
 	case cp.levels:
 		mg.beginLevelling(m, caughtUp)

@@ -32,6 +32,12 @@ func (pl *Planner) planDeliveries(p *layout.Plan) {
 	}
 }
 
+// isRetrying reports whether lanes have to stay where they are. A rebalance would void the attempt, and cost its consumer another failure.
+func (g *common) isRetrying() bool {
+	p := g.lanes.Probes[g.group.Name]
+	return p != nil && p.Retrier.Delivers()
+}
+
 // recipientOf returns who is to have a slot that is being delivered. owner has it now, and may be 0.
 func (pl *Planner) recipientOf(k image.Park, pieces []assignment.Piece, owner keyrange.Worker) keyrange.Worker {
 	if k.Attempts.Stage == lane.Released && pl.recipient(pieces, owner) != owner { // the record would take down one member after another

@@ -80,7 +80,7 @@ func (pl *Planner) divideByWork(ts *topicSet, b *budget) bool {
 
 // balance lets the balancers measure and decide, while the group has its target.
 func (pl *Planner) balance() {
-	if !pl.balances() || pl.host.ReplanIsDue() || pl.leader.Now < pl.balanceAt || pl.probeImminent() || pl.group.Image.IsPaused() {
+	if !pl.balances() || pl.host.ReplanIsDue() || pl.leader.Now < pl.balanceAt || pl.probeImminent() || pl.isRetrying() || pl.group.Image.IsPaused() {
 		return
 	}
 	pl.balanceAt = pl.leader.Now + layout.LookupInterval/4

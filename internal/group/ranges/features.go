@@ -65,7 +65,7 @@ func StepProbe(g *kind.Group, p *kind.Probing) {
 func WantsRetries(im *image.Group, policy lane.Retries) bool { return stuck.WantsRetries(im, policy) }
 
 // StepRetries is [stuck.StepRetries].
-func StepRetries(g *kind.Group, p *kind.Probing) { stuck.StepRetries(g, p) }
+func StepRetries(g *kind.Group, p *kind.Probing) { stuck.StepRetries(g, plannerOf(g), p) }
 
 // RetryNotes is [stuck.RetryNotes].
 func RetryNotes(g *kind.Group) []string { return stuck.RetryNotes(g) }

@@ -96,7 +96,7 @@ func TestABadRecordIsRetriedAloneOnScheduleAndThenBlamed(t *testing.T) {
 				w.await("a failure", func() bool { return w.slotAt(bad).Attempts.Failures == 1 })
 				require.False(t, w.divert(bad), "a retry is left")
 				w.run(19 * time.Second)
-				require.Equal(t, 1, w.failures, "before the second time: %+v", w.told)
+				require.Equal(t, 1, w.failures, "before the second time")
 				w.awaitOutlook(bad, image.SkipDue)
 				require.Equal(t, 2, w.failures)
 				require.Zero(t, w.noticed(event.ProbeBegun))
@@ -109,6 +109,19 @@ func TestABadRecordIsRetriedAloneOnScheduleAndThenBlamed(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAnElectionNeitherRestartsTheScheduleNorCountsAnAttempt(t *testing.T) {
+	w := newRetryWorld(t, 1, skipping(0))
+	bad := w.parkNext(true)
+	w.await("a second release", func() bool { a := w.slotAt(bad).Attempts; return a.Failures == 1 && a.Stage == lane.Released })
+	before := w.slotAt(bad).Attempts
+	w.requireRestorable()
+	w.Failover(true)
+	w.await("the end of the attempt", func() bool { return w.slotAt(bad).Attempts.Stage == lane.Resting })
+	before.Stage = lane.Resting
+	require.Equal(t, before, w.slotAt(bad).Attempts)
+	w.awaitOutlook(bad, image.SkipDue)
 }
 
 func TestARetryThatPassesEndsThePark(t *testing.T) {
@@ -179,7 +192,9 @@ func TestARecordIsBlamedOnlyOnceOtherKeysMakeProgress(t *testing.T) {
 func TestAFailureIsNoProofWhileAnotherLaneOfItsMemberFailsToo(t *testing.T) {
 	w := newRetryWorld(t, 1, lane.Retries{RetryAfter: []time.Duration{time.Second}, SkipTo: "dead", SkipFrom: []string{"t"}}, leaving)
 	innocent := w.parkNext(false)
-	w.await("a release", func() bool { return w.slotAt(innocent).Attempts.Stage == lane.Released && w.slotAt(innocent).Attempts.Record == innocent })
+	w.await("a release", func() bool {
+		return w.slotAt(innocent).Attempts.Stage == lane.Released && w.slotAt(innocent).Attempts.Record == innocent
+	})
 	other := w.write(1)
 	if w.keys[other] == w.keys[innocent] {
 		other = w.write(1)

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
+	"github.com/coordinatord/coordinatord/internal/group/lanes"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/probe"
@@ -21,12 +22,12 @@ func WantsRetries(im *image.Group, policy lane.Retries) bool {
 	return im.HasParks() && (len(policy.RetryAfter) > 0 || slices.ContainsFunc(im.Parked(), func(s image.ParkedSlot) bool { return s.Attempts.Stage.Delivers() }))
 }
 
-// StepRetries takes the retries of a group of any kind a step further. The group must have an image, and may be busy.
-func StepRetries(g *kind.Group, p *kind.Probing) {
+// StepRetries takes the retries of a group of any kind a step further. The group must have an image, and may be busy. pl is nil unless it has lanes.
+func StepRetries(g *kind.Group, pl *lanes.Planner, p *kind.Probing) {
 	if p.Storing {
 		return
 	}
-	c := p.Retrier.Step(retryFacts(g, p))
+	c := p.Retrier.Step(retryFacts(g, pl, p))
 	if c == nil {
 		return
 	}
@@ -65,10 +66,10 @@ func retryNotice(c *retry.Change) event.NoticeKind {
 	return event.RetryEnded
 }
 
-func retryFacts(g *kind.Group, p *kind.Probing) *retry.Facts {
+func retryFacts(g *kind.Group, pl *lanes.Planner, p *kind.Probing) *retry.Facts {
 	options, im := g.LaneState.Options(g.Name), g.Image
 	f := &retry.Facts{
-		Now: g.Leader.Now, Wall: g.Leader.Wall, After: options.ParkAfter, Probing: p.Imminent(),
+		Now: g.Leader.Now, Wall: g.Leader.Wall, After: options.ParkAfter, Probing: p.Imminent(), Merging: pl.MergesAny(),
 		Gap: int64(layout.OneIf(g.Leader.Durable.LaneTrust(g.Name).ResumesAfter)),
 	}
 	dueOf := func(s image.ParkedSlot) int64 {

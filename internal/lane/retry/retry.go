@@ -69,6 +69,7 @@ type Facts struct {
 	Lanes     []probe.Position // the parked slots
 	Members   []probe.Member
 	Probing   bool // a probe runs, or is about to
+	Merging   bool // a merge is about to revoke lanes
 }
 
 func (f *Facts) member(id string) *probe.Member {
@@ -137,6 +138,9 @@ type attempt struct {
 // Busy reports whether an attempt is under way.
 func (r *Retrier) Busy() bool { return r.phase != idle }
 
+// Delivers reports whether a member has the lane of a key, or is about to get it.
+func (r *Retrier) Delivers() bool { return r.phase == offering || r.phase == trying }
+
 // Disturbs reports whether a member may be stuck on a retried record, so that a stall of its other lanes needs no probe.
 func (r *Retrier) Disturbs() bool { return r.phase == trying || r.phase == revoking }
 
@@ -201,7 +205,7 @@ func (r *Retrier) begin(f *Facts) *Change {
 		return r.change(lane.Resting, "")
 	}
 	k := r.next(f)
-	if k == nil || f.Probing || f.Now < r.restUntil {
+	if k == nil || f.Probing || f.Merging || f.Now < r.restUntil {
 		return nil
 	}
 	r.key = *k
@@ -217,7 +221,7 @@ func (r *Retrier) begin(f *Facts) *Change {
 }
 
 func (r *Retrier) vouch(f *Facts) *Change {
-	if k := r.next(f); k == nil || !k.is(&r.key) || f.Probing {
+	if k := r.next(f); k == nil || !k.is(&r.key) || f.Probing || f.Merging {
 		r.attempt = attempt{}
 		return nil
 	}
