@@ -15,6 +15,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
+	"github.com/coordinatord/coordinatord/internal/lane/deadletter"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -52,12 +53,7 @@ func orderedBy(rule order.Rule, r *kgo.Record) []byte {
 	if rule.By != order.Header {
 		return r.Key
 	}
-	for _, h := range slices.Backward(r.Headers) {
-		if h.Key == rule.Header {
-			return h.Value
-		}
-	}
-	return nil
+	return deadletter.Value(rule, r)
 }
 
 func slotOf(rule order.Rule, r *kgo.Record) uint32 { return rule.Slot(orderedBy(rule, r), r.Offset) }

@@ -158,14 +158,14 @@ func (s *skip) choose(records iter.Seq2[*kgo.Record, error]) error {
 		switch {
 		case err != nil:
 			return err
-		case deadletter.Slot(s.order, r) != s.slot:
+		case slotOf(s.order, r) != s.slot:
 			continue
 		case r.Offset < s.offset && !s.all && !s.withEarlier:
 			s.earlier++
 			s.lastEarlier = r.Offset
 			continue
 		case !s.hasKey(r):
-			return fmt.Errorf("the record at offset %d has the key %s, which shares the slot and would be dropped too", r.Offset, quotedKey(r.Key))
+			return fmt.Errorf("the record at offset %d has the key %s, which shares the slot and would be dropped too", r.Offset, quotedKey(orderedBy(s.order, r)))
 		case s.count == 0:
 			s.first = r.Offset
 		}
@@ -187,12 +187,13 @@ func (s *skip) choose(records iter.Seq2[*kgo.Record, error]) error {
 	return nil
 }
 
-// hasKey takes each record without a key for a key of its own.
+// hasKey takes each record that the rule spreads for a key of its own.
 func (s *skip) hasKey(r *kgo.Record) bool {
-	if s.key == nil {
+	if s.order.Spreads(s.key) {
 		return r.Offset == s.offset
 	}
-	return r.Key != nil && bytes.Equal(r.Key, s.key)
+	key := orderedBy(s.order, r)
+	return (key == nil) == (s.key == nil) && bytes.Equal(key, s.key)
 }
 
 func (s *skip) chosen() string {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/lane/deadletter"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
@@ -32,7 +31,7 @@ func (c *keyClient) checkFirst(ctx context.Context, k *laneconfig.ParkedKey, fir
 			return false
 		}
 		next++
-		found = !r.Attrs.IsControl() && deadletter.Slot(c.state.Order, r) == k.Slot
+		found = !r.Attrs.IsControl() && slotOf(c.state.Order, r) == k.Slot
 		return !found
 	})
 	if err != nil || found {

@@ -63,7 +63,7 @@ func (im *Group) OutlookOf(s *ParkedSlot, policy lane.Retries, now int64) (outlo
 // RetryingGroups yields the groups that have parked keys and a policy for them, by name.
 func (st *State) RetryingGroups(yield func(*Group, lane.Retries) bool) {
 	var names []string
-	for name, s := range st.lanes.switches {
+	for name, s := range st.lanes.switches { // the order is not seen: the names are sorted
 		if len(s.RetryAfter) > 0 && st.groups[name].HasParks() {
 			names = append(names, name)
 		}

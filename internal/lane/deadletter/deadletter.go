@@ -35,9 +35,6 @@ func Value(rule order.Rule, r *kgo.Record) []byte {
 	})
 }
 
-// Slot returns the slot of a record under a rule.
-func Slot(rule order.Rule, r *kgo.Record) uint32 { return rule.Slot(Value(rule, r), r.Offset) }
-
 // Copier copies the records of a group.
 type Copier struct {
 	Group string
@@ -71,7 +68,7 @@ func (c *Copier) Copy(ctx context.Context, slot uint32, records iter.Seq2[*kgo.R
 		if err != nil {
 			return 0, err
 		}
-		if Slot(c.Order, r) != slot {
+		if c.Order.Slot(Value(c.Order, r), r.Offset) != slot {
 			continue
 		}
 		letter, size := c.letter(r)

@@ -29,9 +29,6 @@ func (rep *Reporter) ParkedKeys(ctx context.Context, group string) (laneconfig.K
 	rep.node.Loop().ReadImage(func(st *image.State) {
 		im := st.Group(group)
 		list.Spread, list.Uneven = im.Spread(), unevenPartitions(st, im)
-		if im != nil {
-			list.Order = im.Order
-		}
 		for i := 0; im != nil && i < len(im.Members); i++ { // members that keep crashing seldom have an assignment
 			list.Topics = append(list.Topics, im.TopicsOf(i)...)
 		}
