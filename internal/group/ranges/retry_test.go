@@ -124,6 +124,17 @@ func TestAnElectionNeitherRestartsTheScheduleNorCountsAnAttempt(t *testing.T) {
 	w.awaitOutlook(bad, image.SkipDue)
 }
 
+func TestAPauseVoidsARetry(t *testing.T) {
+	w := newRetryWorld(t, 1, skipping(0))
+	bad := w.parkNext(true)
+	w.await("a failure that is not counted yet", func() bool { return w.failures > 0 })
+	w.do(event.ChangePause{Req: w.Request("pause"), Op: event.BeginPause, Group: w.group})
+	w.run(time.Minute)
+	require.Zero(t, w.slotAt(bad).Attempts.Failures)
+	w.do(event.ChangePause{Req: w.Request("resume"), Op: event.EndPause, Group: w.group})
+	w.awaitOutlook(bad, image.SkipDue)
+}
+
 func TestARetryThatPassesEndsThePark(t *testing.T) {
 	w := newRetryWorld(t, 2, lane.Retries{RetryAfter: []time.Duration{time.Second, 10 * time.Second}}, leaving)
 	bad := w.parkNext(true)

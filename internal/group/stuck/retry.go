@@ -69,7 +69,7 @@ func retryNotice(c *retry.Change) event.NoticeKind {
 func retryFacts(g *kind.Group, pl *lanes.Planner, p *kind.Probing) *retry.Facts {
 	options, im := g.LaneState.Options(g.Name), g.Image
 	f := &retry.Facts{
-		Now: g.Leader.Now, Wall: g.Leader.Wall, After: options.ParkAfter, Probing: p.Imminent(), Merging: pl.MergesAny(),
+		Now: g.Leader.Now, Wall: g.Leader.Wall, After: options.ParkAfter, Probing: p.Imminent(), Merging: pl.MergesAny(), Paused: im.IsPaused(),
 		Gap: int64(layout.OneIf(g.Leader.Durable.LaneTrust(g.Name).ResumesAfter)),
 	}
 	dueOf := func(s image.ParkedSlot) int64 {
@@ -104,7 +104,7 @@ func retryFacts(g *kind.Group, pl *lanes.Planner, p *kind.Probing) *retry.Facts 
 // mayDeliver reports whether the policy can give a parked slot to a consumer now. It disturbs no group that is leaving its lanes.
 func mayDeliver(g *kind.Group, pi *image.PartitionImage, k image.Park) bool {
 	return g.Image.IsRange() && pi.LaneAt(k.Slot) == k.Range() && g.LaneState.Mode(g.Name).Enabled() && g.LaneState.Releases[g.Name] == nil &&
-		checkDelivery(g, pi, k).Code == image.None
+		!g.Image.IsPaused() && checkDelivery(g, pi, k).Code == image.None
 }
 
 // RetryNotes returns what keeps the policy of a group of any kind, which need not have an image, from working in full.

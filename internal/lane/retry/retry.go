@@ -58,11 +58,12 @@ func (k *Key) is(o *Key) bool { return k.Log == o.Log && k.Slot == o.Slot }
 
 // Facts are the leader's observations of a group at one moment.
 type Facts struct {
-	Now   time.Duration
-	Wall  int64         // Unix milliseconds
-	After time.Duration // how long a record may stay uncommitted; 0: the [probe.Member.Timeout] of its member
-	Gap   int64         // from a committed offset to the one at which the consumers resume
-	Keys  []Key         // the longest due first
+	Now    time.Duration
+	Wall   int64         // Unix milliseconds
+	After  time.Duration // how long a record may stay uncommitted; 0: the [probe.Member.Timeout] of its member
+	Gap    int64         // from a committed offset to the one at which the consumers resume
+	Paused bool
+	Keys   []Key // the longest due first
 
 	// These may be empty unless a key is due or the retrier is [Retrier.Busy].
 	Positions []probe.Position // as in [probe.Facts]
@@ -159,6 +160,13 @@ func (r *Retrier) Step(f *Facts) *Change {
 		r.attempt = attempt{}
 	} else {
 		r.key = f.Keys[i]
+	}
+	switch {
+	case !f.Paused:
+	case r.Delivers():
+		return r.interrupt(f, "the group is paused")
+	default:
+		r.attempt = attempt{}
 	}
 	switch r.phase {
 	case idle:
