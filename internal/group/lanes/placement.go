@@ -58,10 +58,11 @@ func (ws *Watcher) takePlacement(b *event.Backlog) (news bool) {
 		return false
 	}
 	ws.placements[topic] = b.Placement
-	if news = !known || (was == lane.Chosen) != (b.Placement == lane.Chosen); news {
-		ws.host.Replan()
+	if known && (was == lane.Chosen) == (b.Placement == lane.Chosen) {
+		return false
 	}
-	return news
+	ws.host.Replan()
+	return true
 }
 
 // awaitsPlacement reports whether the topic of a partition has not been sampled.

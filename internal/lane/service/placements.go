@@ -20,6 +20,8 @@ const (
 	placementLife = time.Minute
 	// placementRetry is the pause after a sample that could read nothing.
 	placementRetry = 5 * time.Second
+	// placementHold bounds the time for which lookups wait for a sample, since whole partitions are granted by them too.
+	placementHold = time.Second
 	// samplesAtOnce bounds the memory of all samples.
 	samplesAtOnce = 4
 )
@@ -100,6 +102,7 @@ type placements struct {
 type sampledTopic struct {
 	topicSample
 	wantedAt time.Time
+	dueAt    time.Time // of the sample that is being taken
 	// waiting has the newest lookup of each whole partition, and how to deliver it. It is nil unless a sample is being taken.
 	waiting map[event.GroupPartition]heldLookup
 }
@@ -145,13 +148,14 @@ func (svc *Service) place(b *event.Backlog, round *delivery) (held bool) {
 	}
 	t.wantedAt, b.Placement = time.Now(), t.placement
 	if t.waiting == nil && t.outdatedBy(b) {
-		t.waiting = make(map[event.GroupPartition]heldLookup)
+		t.waiting, t.dueAt = make(map[event.GroupPartition]heldLookup), time.Now()
 		go svc.renewPlacement(t, b.Topic, b.ID, max(partitions, b.Partition+1))
 	}
-	if held = t.waiting != nil && !b.Split; held {
-		t.waiting[b.GroupPartition] = heldLookup{*b, round}
+	if t.waiting == nil || b.Split || time.Since(t.dueAt) >= placementHold {
+		return false
 	}
-	return held
+	t.waiting[b.GroupPartition] = heldLookup{*b, round}
+	return true
 }
 
 func (svc *Service) renewPlacement(t *sampledTopic, topic string, id [16]byte, partitions int32) {
