@@ -11,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/internal/lane/order"
 )
 
 func TestLanesOptions(t *testing.T) {
@@ -29,9 +30,9 @@ func TestLanesOptions(t *testing.T) {
 	require.Equal(t, lane.Options{Force: true, DeadLetterTopics: topics}, enable("g").Options)
 	require.Zero(t, enable("g", "--force=false", "--dead-letter-topic", "").Options)
 
-	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge", NoMergeByDefault: true}, enable("connect-s"))
-	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "on", Merge: true}, enable("connect-s", "--merge"))
-	require.Equal(t, laneconfig.Group{Group: "connect-s", Mode: "no-merge"}, enable("connect-s", "--no-merge"))
+	require.Equal(t, laneconfig.Group{Group: "connect-s", InForce: order.Default, Mode: "no-merge", NoMergeByDefault: true}, enable("connect-s"))
+	require.Equal(t, laneconfig.Group{Group: "connect-s", InForce: order.Default, Mode: "on", Merge: true}, enable("connect-s", "--merge"))
+	require.Equal(t, laneconfig.Group{Group: "connect-s", InForce: order.Default, Mode: "no-merge"}, enable("connect-s", "--no-merge"))
 	d.awaitOutput("lanes enable connect-s --no-merge=false --force --dead-letter-topic failed", "merge only with --merge")
 	d.awaitOutput("lanes list", `^connect-s +no-merge .* options: --force --dead-letter-topic=failed$`)
 
@@ -84,7 +85,7 @@ func TestLanesCheck(t *testing.T) {
 	kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("own"), kgo.ConsumeTopics("orders"), kgo.Balancers(ownAssignor{kgo.RangeBalancer()}))
 	laneMember(t, d, "member")
 
-	r := d.awaitOutput("lanes check g", `^Lanes are off for g \(1 member\)`, "nothing that speaks against", "without a key", "to produce", "outside Kafka", "pauses")
+	r := d.awaitOutput("lanes check g", `^Lanes are off for g \(1 member\)`, "nothing that speaks against", "with different keys", "to produce", "outside Kafka", "pauses")
 	require.Equal(t, exitOK, r.code)
 	require.Equal(t, exitOK, d.awaitOutput("lanes check own", `^note: withheld: .*view`).code)
 	var report laneconfig.Report

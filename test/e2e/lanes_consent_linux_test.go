@@ -64,11 +64,11 @@ func TestLanesEnableAsksAtATerminal(t *testing.T) {
 	for _, answer := range []string{"", "n"} {
 		r := d.atTerminal("lanes enable g", typing(answer))
 		require.Equal(t, exitFailed, r.code)
-		require.Regexp(t, `(?s)without a key.*to produce.*outside Kafka.*pauses.*\[y/N\].*nothing has been changed`, r.stderr)
+		require.Regexp(t, `(?s)with different keys.*to produce.*outside Kafka.*pauses.*\[y/N\].*nothing has been changed`, r.stderr)
 		requireUnchanged()
 	}
 	r := d.atTerminal("lanes enable g --output json", typing("y"))
-	require.JSONEq(t, `{"group":"g","mode":"on","by_setting":false,"members":0,"split_partitions":0,"lanes":0,"repeated":0}`, r.stdout, r.stderr)
+	require.JSONEq(t, `{"group":"g","mode":"on","by_setting":false,"members":0,"split_partitions":0,"lanes":0,"repeated":0,"order":"key"}`, r.stdout, r.stderr)
 
 	refuse := func() string { return "n" }
 	for _, command := range []string{"lanes enable g --park-after 1m", "lanes enable other --yes"} {

@@ -44,7 +44,7 @@ func TestLanesSwitch(t *testing.T) {
 		stderr: laneHabits + "\n  - " + strings.Join(laneconfig.Habits, "\n  - ") + "\n",
 	}, d.run("lanes", "enable", "new"))
 	r := d.run("lanes", "enable", "a\x1bb", "--no-merge", "--output", "json")
-	require.JSONEq(t, `{"group":"a\u001bb","mode":"no-merge","by_setting":false,"members":0,"split_partitions":0,"lanes":0,"repeated":0}`, r.stdout, r.stderr)
+	require.JSONEq(t, `{"group":"a\u001bb","mode":"no-merge","by_setting":false,"members":0,"split_partitions":0,"lanes":0,"repeated":0,"order":"key"}`, r.stdout, r.stderr)
 	require.Contains(t, r.stderr, laneHabits)
 	produce(t, d.Bootstrap, "orders", 0, 1)
 	consumeGroup(t, d.Bootstrap, "auto-1", "orders", 1)
