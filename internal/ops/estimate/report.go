@@ -91,6 +91,7 @@ func (s *Sample) Report(consumers []int) *Report {
 	scattered := r.countKeys(m.loads)
 	r.OrderBy, r.KeylessSpread, r.CustomPartitioner = s.order.OrderBy(), !s.order.Together, s.placement().Custom()
 	switch s.order.By {
+	case order.None:
 	case order.Key:
 		r.Lacking, r.LackingShare = r.NullKeys, r.NullKeyShare
 	case order.Header:
