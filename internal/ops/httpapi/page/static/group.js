@@ -8,6 +8,7 @@ import { count, duration, number, partitionName, runs } from "./format.js";
 import { stuckKeys } from "./frontier.js";
 import { homeBadges, homeNote } from "./home.js";
 import { scalingBadge, scalingNote } from "./scaling.js";
+import { optionsCard, orderHeader, pauseBadge, pauseNotice } from "./steering.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
 import { parkedCard, stuckNotices } from "./parked.js";
 import { paces } from "./poll.js";
@@ -22,9 +23,10 @@ export function groupScreen() {
   const { data, time = 0 } = resource;
   assignColors(data?.shared?.workers ?? []);
   return [
-    heading(name(param("name")), data && stateBadge(data.state), kindBadge(data), scalingBadge(data?.scaling), ...homeBadges(data ?? {})),
+    heading(name(param("name")), data && stateBadge(data.state), pauseBadge(data?.pause), kindBadge(data), scalingBadge(data?.scaling), ...homeBadges(data ?? {})),
     ...loaded(resource, (group) => [
       summary(group),
+      pauseNotice(group, time),
       scalingNote(group.scaling),
       homeNote(group),
       ...laneNotices(group),
@@ -32,7 +34,8 @@ export function groupScreen() {
       group.parked && parkedCard(group.parked, time),
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
       group.home !== "kafka" && lagCard(group, time),
-      group.home !== "kafka" && whoisCard(topicsOf(group)),
+      group.lanes && group.lanes.mode !== "off" && optionsCard(group.lanes),
+      group.home !== "kafka" && group.lanes?.order !== "none" && whoisCard(topicsOf(group), orderHeader(group.lanes)),
       group.shared && rangesCard(group.lanes ? "Lanes" : "Key ranges", group.shared, stuckKeys(group), foundKey()?.data),
       membersCard(group, time),
       offsetsCard(group),

@@ -10,6 +10,7 @@ import { stuckKeys } from "./frontier.js";
 import { topicsOf } from "./group.js";
 import { homeBadges } from "./home.js";
 import { scalingBadge } from "./scaling.js";
+import { pauseBadge } from "./steering.js";
 import { lagCell } from "./lag.js";
 import { paces } from "./poll.js";
 import { groupLink, param } from "./route.js";
@@ -72,7 +73,7 @@ function groupTable(page) {
   });
   return table(rows, (row) => row.group, [
     ["Group", (row) => h("a.clamp", { href: groupLink(row.group) }, name(row.group)), "wide"],
-    ["State", (row) => [stateBadge(row.state), ...[scalingBadge(row.scaling), ...homeBadges(row)].flatMap((mark) => (mark ? [" ", mark] : []))]],
+    ["State", (row) => [stateBadge(row.state), ...[pauseBadge(row.pause), scalingBadge(row.scaling), ...homeBadges(row)].flatMap((mark) => (mark ? [" ", mark] : []))]],
     ["Type", (row) => (row.detail?.lanes ? badge(row.detail.lanes.findings ? "warn" : "info", "lanes") : row.shared || row.detail?.shared ? badge("info", "range") : row.type)],
     ["Members", ({ detail }) => [detail?.members.some((m) => m.silent) && badge("warn", "silent"), " ", number(detail?.members.length)], "num"],
     ["Lag", (row) => [row.stuck && badge("bad", "stuck"), " ", ...lagCell(row.detail ?? row)], "num"],

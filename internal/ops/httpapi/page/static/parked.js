@@ -24,6 +24,7 @@ export function parkedCard(parked, now) {
   return card("Parked keys", filterField("parked"), paged("parked", parked, id, (page) => table(page, id, [
     ["Key", (k) => [name(partitionName(k)), h("p.muted", {}, `slot ${k.slot_hex}`)], "wide"],
     ["Parked", (k) => [`${duration(now - Date.parse(k.since))} ago `, k.revoking && badge("warn", k.delivering ? "delivering" : "revoking"), h("p.muted", {}, k.cause)]],
+    ["Retry", (k) => retryCell(k, now), "wide"],
     ["Offset", (k) => number(k.offset), "num"],
     ["Waiting", (k) => [`${k.estimated ? "~" : ""}${number(k.waiting_records)} `, k.lost_records > 0 && badge("bad", `${number(k.lost_records)} or more lost`)], "num"],
     ["Retention", (k) => [
@@ -31,4 +32,14 @@ export function parkedCard(parked, now) {
       k.retention_note && h("p.muted", {}, k.retention_note),
     ], "wide"],
   ])));
+}
+
+/** @param {ParkedKey} key @param {number} now in Unix milliseconds */
+function retryCell({ retry }, now) {
+  if (!retry || retry.state === "manual") return "by hand";
+  const next = retry.next ? ` in ${duration(Math.max(0, Date.parse(retry.next) - now))}` : "";
+  return [
+    retry.withheld ? badge("bad", retry.state.replace("_", " ")) : retry.state + next,
+    h("p.muted", {}, name(retry.withheld ?? `${retry.failures} of ${retry.retries} have failed`)),
+  ];
 }

@@ -14,7 +14,7 @@ export interface Lag { lag_records?: Int64; lag_seconds?: number; lag_estimated?
 export interface LagPoint { time: string; records?: Int64; seconds?: number }
 export interface Home { home?: "daemon" | "kafka"; phase?: string; home_reason?: string }
 export interface Scaling { phase: string; factor: number; target: number; paused: boolean; stopped: boolean; note?: string; kept?: string[] }
-export interface GroupSummary extends Lag, Home { group: string; state: string; type: string; shared?: boolean; scaling?: Scaling }
+export interface GroupSummary extends Lag, Home { group: string; state: string; type: string; shared?: boolean; scaling?: Scaling; pause?: Pause }
 export interface Attention { items: AttentionItem[]; omitted?: number; unknown?: string[] }
 export interface AttentionItem { group: string; problem: string; detail: string; next: string }
 export interface Stall extends Position { lo: number; hi: number; seconds: number; uncommitted?: boolean; unread?: string; last_record?: boolean }
@@ -24,6 +24,7 @@ export interface Group extends Lag, Home {
   group: string;
   state: string;
   scaling?: Scaling;
+  pause?: Pause;
   protocol: string;
   generation: number;
   leader: string;
@@ -50,6 +51,7 @@ export interface ParkedKey extends Position {
   lost_records: Int64;
   retention_seconds?: number;
   retention_note?: string;
+  retry?: KeyRetry;
 }
 
 export interface Member {
@@ -79,7 +81,22 @@ export interface Task {
 }
 
 export interface Offset extends Lag { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64 }
-export interface Lanes { mode: string; split_partitions: number; lanes: number; useful_consumers?: number; notes?: string[]; findings?: Finding[]; probe?: Probe }
+export interface Lanes {
+  mode: string;
+  split_partitions: number;
+  lanes: number;
+  useful_consumers?: number;
+  notes?: string[];
+  findings?: Finding[];
+  probe?: Probe;
+  order?: string;
+  max_rate?: number;
+  rate?: { served_per_second: number };
+  retry_after?: Int64[];
+  then_skip_to?: string;
+}
+export interface Pause { since: string; reason?: string; until?: string; waits_for?: string }
+export interface KeyRetry { state: string; failures: number; retries: number; next?: string; withheld?: string }
 export interface Probe { seconds: number; suspect?: Position }
 export interface Position { topic: string; partition: number; offset: Int64 }
 export interface Finding { kind: string; text: string }

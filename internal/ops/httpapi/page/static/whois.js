@@ -24,12 +24,12 @@ export function foundKey() {
   return { ...live, data: { ...(live.data ?? search.data), found_at, also_in, not_found } };
 }
 
-/** @param {string[]} topics */
-export function whoisCard(topics) {
+/** @param {string[]} topics @param {string | undefined} header by which the group orders */
+export function whoisCard(topics, header) {
   const found = foundKey();
   return topics.length > 0 && h("section.card.body", { "aria-label": "Whois", "data-key": "whois" },
     h("form.whois", { role: "search", autocomplete: "off", autocapitalize: "off" },
-      h("label.key", {}, "Who has this key?", h("input", { type: "search", name: "key", value: param("key"), placeholder: "Record key" })),
+      h("label.key", {}, "Who has this key?", h("input", { type: "search", name: "key", value: param("key"), placeholder: header === undefined ? "Record key" : `Value of the header ${header}` })),
       select("Topic", "topic", topics),
       select("Encoding", "encoding", ["text", "hex"]),
       h("label", {}, "Partition", h("input", { type: "number", min: 0, name: "partition", value: param("partition"), placeholder: "auto" })),
