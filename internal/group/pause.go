@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // This file pauses and resumes groups. A pause is only a fact in the image (image/pause.go). Each kind of group compares it with its
@@ -137,10 +138,19 @@ func (m *Machine) proposePause(r *image.PauseUpdate, by string, respond func(ima
 
 // watchPause has the pauses checked at a time in Unix milliseconds, or earlier.
 func (m *Machine) watchPause(until int64) {
-	due := m.leader.Now + time.Duration(max(0, until-m.leader.Wall))*time.Millisecond
+	due := m.leader.Now + m.leaseLeft(until)
 	if !m.pauseEnd.Armed() || due < m.pauseEnd.Due() {
 		m.leader.Timers.Arm(&m.pauseEnd, due)
 	}
+}
+
+// leaseLeft returns the time until the end of a command's pause. An end beyond the longest lease shows that the clock has been set back. That
+// pause ends at once, and a command that is still alive learns so at its next step.
+func (m *Machine) leaseLeft(until int64) time.Duration {
+	if left := until - m.leader.Wall; 0 < left && left <= lane.MaxPauseLease.Milliseconds() {
+		return time.Duration(left) * time.Millisecond
+	}
+	return 0
 }
 
 // endLapsedPauses resumes the groups whose command has died.
@@ -150,7 +160,7 @@ func (m *Machine) endLapsedPauses() {
 			continue
 		}
 		next := im.Pause.Until
-		if next <= m.leader.Wall {
+		if m.leaseLeft(next) == 0 {
 			next = m.leader.Wall + kind.RetryDelay.Milliseconds()
 			m.proposePause(&image.PauseUpdate{Group: im.Name, Ends: true, Token: im.Pause.Token},
 				"the daemon, since the command that had paused it is gone", func(image.Code) {})

@@ -20,6 +20,9 @@ const (
 	MaxParkAfter = 24 * time.Hour
 )
 
+// MaxPauseLease bounds how long the pause of a command lasts without a renewal.
+const MaxPauseLease = 10 * time.Minute
+
 // OptionTooEarly refuses an option of [NewerFields] while a daemon of the cluster would ignore it, or exit at its record.
 const OptionTooEarly = "some daemon's release does not know this option of lanes: upgrade every daemon first"
 

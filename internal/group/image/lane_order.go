@@ -32,9 +32,9 @@ func (im *Group) CanLevelLanes() bool {
 	return slices.ContainsFunc(im.Ranges.Partitions, func(p *PartitionImage) bool { return p.Lanes != nil && im.consumerReads(p) })
 }
 
-// HasUnreadTransactionalLanes reports whether no member can level some lanes whose repeats would be in the group's committed output twice.
-func (im *Group) HasUnreadTransactionalLanes() bool {
-	return slices.ContainsFunc(im.SplitPartitions(), func(p *PartitionImage) bool { return p.Lanes.Transactional && p.Spread() > 0 && !im.consumerReads(p) })
+// UnreadLanes returns the partitions whose lanes are not level, and have no member that could level them.
+func (im *Group) UnreadLanes() []*PartitionImage {
+	return slices.DeleteFunc(im.SplitPartitions(), func(p *PartitionImage) bool { return p.Spread() == 0 || im.consumerReads(p) })
 }
 
 func (im *Group) consumerReads(p *PartitionImage) bool {

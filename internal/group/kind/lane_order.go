@@ -1,6 +1,7 @@
 package kind
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
@@ -91,8 +92,21 @@ func (s *LaneState) wantedOrder(im *image.Group) order.Rule {
 	return im.Order
 }
 
-// WhyOrderStays returns why a group, which may be nil, cannot go over to a rule now; "" if it can, or has that rule.
+// WhyOrderStays returns why a group cannot go over to a rule now; "" if it can, or has that rule.
 func (s *LaneState) WhyOrderStays(im *image.Group, to order.Rule) string {
+	switch why := s.whyLanesStay(im, to); {
+	case why != "" || im.Order == to:
+		return why
+	case im.HasWorkers():
+		return s.whyNoWorkerOrder(im)
+	case len(im.Members) > 0 && len(im.UnreadLanes()) > 0:
+		return "no member reads " + im.UnreadLanes()[0].Topic + ", whose lanes are not level; start one, or delete the group's offsets of that topic"
+	}
+	return ""
+}
+
+// whyLanesStay returns why the lanes or parks of a group, which may be nil, must keep their rule; "" if they need not.
+func (s *LaneState) whyLanesStay(im *image.Group, to order.Rule) string {
 	if im == nil || im.Order == to {
 		return ""
 	}
@@ -102,7 +116,18 @@ func (s *LaneState) WhyOrderStays(im *image.Group, to order.Rule) string {
 		return "the group has parked keys; retry or skip them first"
 	case split && s.ConfiguredMode(im.Name) == lane.NoMerge:
 		return "its lanes would have to be merged, which --no-merge forbids; if the application allows it, run lanes disable first"
-	case im.HasUnreadTransactionalLanes() && !s.leader.Durable.LaneSwitch(im.Name).ForcedOff():
+	}
+	return ""
+}
+
+// whyNoWorkerOrder returns why a group, which may be nil, cannot go over to the rule of workers; "" if it can. Consumers that are replaced by
+// workers do not come back, so lanes that nobody levels may repeat records, unless those would be in committed output twice.
+func (s *LaneState) whyNoWorkerOrder(im *image.Group) string {
+	if why := s.whyLanesStay(im, order.Rule{}); why != "" || im == nil || im.Order == (order.Rule{}) {
+		return why
+	}
+	transactional := slices.ContainsFunc(im.UnreadLanes(), func(p *image.PartitionImage) bool { return p.Lanes.Transactional })
+	if transactional && !s.leader.Durable.LaneSwitch(im.Name).ForcedOff() {
 		return "no consumer is there to level lanes that were committed in transactions; start one, or accept repeats with lanes disable --force"
 	}
 	return ""
@@ -167,7 +192,7 @@ func (g *Group) WhyNoWorkers() string {
 	if rule := s.Options(g.Name).Order(); rule.By != order.Key && s.ConfiguredMode(g.Name).Enabled() {
 		return "workers order by key, and the group has --order-by " + rule.OrderBy()
 	}
-	if why := s.WhyOrderStays(g.Image, order.Rule{}); why != "" {
+	if why := s.whyNoWorkerOrder(g.Image); why != "" {
 		return "workers spread the records without a key, which the group's lanes do not, and " + why
 	}
 	return ""

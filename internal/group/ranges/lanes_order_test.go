@@ -141,6 +141,21 @@ func TestAWorkerGetsRangesOnlyOnceTheLanesSpreadRecordsWithoutAKey(t *testing.T)
 	require.Zero(t, w.noticed(event.LanesRepeat))
 }
 
+func TestAWorkerRepeatsNoOutputOfTransactionalLanes(t *testing.T) {
+	w := splitWorld(t, 3)
+	w.slowKey = badKey
+	w.run(20 * time.Second)
+	im := w.Leader.Image().Group(w.group)
+	w.Land(event.Proposal{Record: &image.RangeUpdate{Group: w.group, Sequence: im.NextSequence(), Generation: im.Generation, Changes: []image.RangeChange{
+		{Kind: image.ChangeTransactional, Topic: "t", ID: w.id, Range: keyrange.Whole(), Until: -1},
+	}}})
+	w.keep(0)
+	require.NotZero(t, im.LaneSpread())
+	worker := w.worker("a")
+	require.Equal(t, image.InconsistentGroupProtocol, worker.send(worker.joinEvent()).Code)
+	require.Equal(t, order.Default, w.order())
+}
+
 func TestAWorkerIsRefusedBesideAnotherOrder(t *testing.T) {
 	w := splitWorld(t, 2)
 	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // Paused is set to true, false or a [PauseChange] in JSON, and read as a [PauseState] in JSON. It must be the only config of its resource.
@@ -14,7 +16,6 @@ const Paused = "coordinatord.paused"
 // The limits of a [PauseChange].
 const (
 	MaxReasonBytes = 200
-	maxPauseLease  = 10 * time.Minute
 )
 
 // PauseState says whether a group is paused.
@@ -75,7 +76,7 @@ func ParsePauseChange(text string) (c PauseChange, err error) {
 	switch leased := c.Paused && c.Token != 0; {
 	case len(c.Reason) > MaxReasonBytes:
 		return c, fmt.Errorf("the reason must have at most %d bytes", MaxReasonBytes)
-	case leased && (c.Millis <= 0 || c.Millis > maxPauseLease.Milliseconds()):
+	case leased && (c.Millis <= 0 || c.Millis > lane.MaxPauseLease.Milliseconds()):
 		return c, errors.New("millis is out of range")
 	case !leased && (c.Millis != 0 || c.Renew):
 		return c, errors.New("only a pause with a token has millis, and is renewed")
