@@ -27,6 +27,8 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"a worker's grant overtakes a challenge":              16689487960139897354,
 		"a new leader finds the hold of a former challenge":   8346100818921284029,
 		"the chosen offset is committed after the challenge":  5340201999838139698,
+		"a finding of commit metadata outlasts its watch":     15742091366295885698,
+		"the clock is set back during a command's pause":      3243135306844707589,
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, failure := Play(WalkLanes(seed))

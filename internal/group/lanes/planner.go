@@ -222,6 +222,9 @@ func (pl *Planner) watchLanes() {
 		switch cp := pl.copartitions[key]; {
 		case pi.Lanes == nil && (cp == nil || !pl.watched(cp) && pl.watchdog.splits[key] == nil && pl.watchdog.merged[key] == nil),
 			cp == nil && pi.Owners.Len() == 0 && !layout.HasTarget(pl.host.Target().Of(key)):
+			if w := pl.watcher.watches[key]; w != nil && w.retrying { // its finding would keep the other partitions from merging
+				pl.host.Replan()
+			}
 			delete(pl.watcher.watches, key)
 		case len(pl.watcher.watchOf(key).ends) == 0 || !pl.host.Log(key).Judged:
 			pl.host.WantLookup(key)
