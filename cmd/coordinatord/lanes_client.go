@@ -48,6 +48,9 @@ func (c *laneClient) set(ctx context.Context, group string, update lane.Update) 
 	if err != nil {
 		known = nil
 	}
+	if update.Keep&lane.FieldOrderBy == 0 && !update.Order().SameValues(before.Order()) {
+		before.KeylessSpread = false // the new order ends it, so it has to be sent again
+	}
 	keeps := update.Keep&lane.FieldNoMerge != 0
 	if keeps { // for a daemon of v0.5.0, which stores the mode as it is sent
 		update.Mode = lane.EnabledMode(before.Chosen().NoMerge)

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"fmt"
+
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/order"
@@ -30,7 +32,8 @@ func (m *Machine) orderNote(name string) string {
 	case im == nil:
 		return ""
 	case im.HasWorkers() && im.Order != order.Rule{}:
-		return "the workers get no records until the consumers' lanes are level and merged, since workers spread the records without a key"
+		return "the workers get no records until consumers have levelled the lanes, since workers spread the records without a key; " +
+			"lanes disable --force ends the wait, and repeats records"
 	case !m.lanes.ConfiguredMode(name).Enabled():
 		return ""
 	case m.lanes.OrderStep(name) == kind.OrderLevels:
@@ -41,8 +44,23 @@ func (m *Machine) orderNote(name string) string {
 	if why := m.lanes.WhyOrderStays(im, asked); why != "" {
 		return "the lanes keep their former order, " + im.Order.String() + ": " + why
 	}
+	if p := m.lanes.PostponedBy(name); p != nil {
+		return fmt.Sprintf("the lanes keep their former order, %s, until the slowest lane of %s-%d has nearly caught up, since all other keys "+
+			"would have to wait for it; to change it now, run lanes disable, which makes them wait or with --force repeats up to %d records, "+
+			"and then lanes enable", im.Order, p.Topic, p.Partition, im.LaneSpread())
+	}
 	if m.groupNamed(name).RunningProbe() != nil {
 		return "the order changes after the search for a stuck key"
 	}
 	return "the group keeps the order of workers and of v0.5.0, which spreads the records without a key, while its partitions are not level"
+}
+
+// withInheritedOrder returns a group's switch with the order of lanes that it has had by the setting since v0.5.0, so that its first switch
+// does not change that order unasked.
+func (m *Machine) withInheritedOrder(name string, s lane.Switch) lane.Switch {
+	im := m.image.Group(name)
+	if s.Mode == lane.Default && s.OrderBy == "" && m.LanesOn(name) && im.SplitPartitions() != nil && im.Order == (order.Rule{}) && !im.HasWorkers() {
+		s.OrderBy, s.KeylessSpread = im.Order.OrderBy(), true
+	}
+	return s
 }

@@ -53,6 +53,7 @@ func (m *Machine) laneSwitchRecord(name string, s *event.SetLanes) (*image.LaneS
 	if proposed := m.switching[name]; proposed != nil {
 		current = proposed.Switch()
 	}
+	current = m.withInheritedOrder(name, current)
 	next := update.Apply(current)
 	onlyV1 := !m.lanes.StoresV2(name)
 	tooEarly := onlyV1 && !next.FitV1()

@@ -9,7 +9,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/observe"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/lane/order"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -98,7 +97,12 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 	for i := range results.Inspections {
 		m.takeInspection(&results.Inspections[i])
 	}
-	results.Backlogs = slices.DeleteFunc(results.Backlogs, func(b event.Backlog) bool { return b.Order != m.orderOf(b.Group) })
+	for i := range results.Backlogs {
+		if b := &results.Backlogs[i]; b.ForOrder {
+			m.lanes.TakeOrderLookup(b)
+		}
+	}
+	results.Backlogs = slices.DeleteFunc(results.Backlogs, func(b event.Backlog) bool { return b.ForOrder || b.Order != m.image.Group(b.Group).OrderInForce() })
 	slices.SortStableFunc(results.Backlogs, func(a, b event.Backlog) int { return strings.Compare(a.Group, b.Group) })
 	for rest := results.Backlogs; len(rest) > 0; {
 		n := 1
@@ -125,6 +129,7 @@ func (m *Machine) takeBacklogs(results []event.Backlog) {
 }
 
 func (m *Machine) listBacklogs() {
+	m.lanes.ResumeOrders()
 	m.listProbeLookups()
 	for _, g := range m.order {
 		if r, ok := g.Kind.(laneKind); ok {
@@ -140,16 +145,9 @@ func (m *Machine) listBacklogs() {
 	m.leveller.list()
 	for i := range m.leader.Effects.Lanes.Backlogs {
 		b := &m.leader.Effects.Lanes.Backlogs[i]
-		b.Order = m.orderOf(b.Group)
+		b.Order = m.image.Group(b.Group).OrderInForce()
 	}
-}
-
-// orderOf returns the rule that is in force in a group, which need not exist.
-func (m *Machine) orderOf(name string) (rule order.Rule) {
-	if im := m.image.Group(name); im != nil {
-		rule = im.Order
-	}
-	return rule
+	m.lanes.ListOrderLookups()
 }
 
 func (m *Machine) laneKindOf(name string) laneKind {

@@ -191,6 +191,9 @@ func (u Update) Apply(s Switch) Switch {
 	replace(u, FieldMerge, &s.Merge, u.Merge)
 	replace(u, FieldNoBalance, &s.NoBalance, u.NoBalance)
 	replace(u, FieldParkAfter, &s.ParkAfter, u.ParkAfter)
+	if u.Keep&FieldOrderBy == 0 && !u.Order().SameValues(s.Order()) { // the consent was for the records that lack another value
+		s.KeylessSpread = false
+	}
 	replace(u, FieldOrderBy, &s.OrderBy, strings.Clone(u.OrderBy))
 	replace(u, FieldKeyless, &s.KeylessSpread, u.KeylessSpread)
 	replace(u, FieldMaxRate, &s.MaxRate, u.MaxRate)

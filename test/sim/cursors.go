@@ -111,6 +111,10 @@ func (c *cursorLoop) fill(b *event.Backlog) image.Code {
 	if b.WantsProfile {
 		b.Profile = p.profile(b.ProfileFrom)
 	}
+	if b.ForOrder {
+		p.searchKeyless(&b.Ranges[0])
+		return image.None
+	}
 	for i := range b.Ranges {
 		c.search(p, &b.Ranges[i])
 		if b.List > 0 {

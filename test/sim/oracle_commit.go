@@ -77,6 +77,9 @@ func (j *judgement) byOwner(was keyView) bool {
 
 // lowered counts why a frontier went down, which is always safe.
 func (j *judgement) lowered(p *partition, pi *image.PartitionImage) {
+	if r, ok := j.rec.(*image.LaneOrder); ok {
+		j.excuseReorder(p, r)
+	}
 	r, ok := j.rec.(*image.RangeCommit)
 	if !ok {
 		return

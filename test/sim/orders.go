@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/order"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // The operator changes the judged group's rule of order. A key of the model stands for whatever the rule keeps in order, and gets another
@@ -68,6 +69,25 @@ func (k *kafka) followOrder(im *image.GroupImage) {
 					r.key.slot = k.slotOf("", int64(offset))
 				}
 			}
+		}
+	}
+}
+
+// searchKeyless finds the next record without a key.
+func (p *partition) searchKeyless(r *event.RangeBacklog) {
+	for r.Next.Offset = r.From; r.Next.Offset < p.end() && !r.Pending; r.Next.Offset++ {
+		r.Pending = p.records[r.Next.Offset].null
+	}
+	if r.Pending {
+		r.Next.Offset--
+	}
+}
+
+// excuseReorder lets the records repeat that follow one without a key, when workers take over lanes that no consumer has levelled.
+func (j *judgement) excuseReorder(p *partition, r *image.LaneOrder) {
+	for _, k := range r.Keyed {
+		if k.ID == p.topic.id && k.Partition == p.number && j.w.lanes.hasWorkers() && k.To < p.end() && p.records[k.To].null {
+			meaning{part: p, slots: keyrange.Whole()}.forget(k.To)
 		}
 	}
 }

@@ -115,6 +115,7 @@ type Backlog struct {
 
 	// ForProbe marks a lookup of the group's probe, which has no evidence. It leaves out aborted records unless WithAborted is set.
 	ForProbe, WithAborted bool
+	ForOrder              bool // with ForProbe: it serves a change of the group's order, and has an Order of its own
 	ForRetry              bool // with ForProbe: it serves the retries of parked keys
 	// List is how many of the pending records of each range are wanted. Records is the result, by Ranges; a list may end early.
 	List    int

@@ -45,7 +45,7 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicDrop), r.Name)
 		return append(dst, r.ID[:]...)
 	case *LaneOrder:
-		return appendOrder(codec.AppendString(append(dst, codec.Format, codec.KindLaneOrder), r.Group), r.Rule)
+		return appendLaneOrder(append(dst, codec.Format, codec.KindLaneOrder), r)
 	case *LaneDiff:
 		if hasOrders(r.Numbered) {
 			return appendOrders(appendLaneDiff(append(dst, codec.Format, codec.KindOrderedDiff), r.Diff), r.Numbered)
@@ -212,7 +212,7 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	case codec.KindLaneDiff:
 		rec = &LaneDiff{readLaneDiff(&r)}
 	case codec.KindLaneOrder:
-		rec = &LaneOrder{Group: r.Name(), Rule: r.order()}
+		rec = readLaneOrder(&r)
 	case codec.KindOrderedDiff:
 		d := readLaneDiff(&r)
 		r.orders(d.Numbered)

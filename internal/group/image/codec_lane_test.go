@@ -55,7 +55,7 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		{Number: 100, Range: half}, {Number: 175, Range: half, Order: invoices}, {Number: 176, Range: half, Order: order.Rule{By: order.None}},
 	}}
 	return map[string]Record{
-		"lane_order":                &LaneOrder{Group: "billing", Rule: order.Default},
+		"lane_order":                &LaneOrder{Group: "billing", Rule: order.Default, Keyed: []KeyedSpan{{Topic: "orders", ID: id, Partition: 1, From: 100, To: 250}}},
 		"ordered_image":             &ordered,
 		"ordered_table":             &LaneTable{byRule},
 		"ordered_diff":              &LaneDiff{new(lane.Table).DiffTo(byRule)},

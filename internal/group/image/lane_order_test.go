@@ -10,12 +10,18 @@ import (
 )
 
 func TestNoSlotStaysAheadOfARecordThatANewOrderGivesIt(t *testing.T) {
-	keyless := order.Default.Slot(nil, 0)
+	keyless, noOrder := order.Default.Slot(nil, 0), order.Rule{By: order.None}
 	at := func(offset int64) keyrange.Position { return keyrange.Position{Offset: offset, LeaderEpoch: -1} }
-	for rule, want := range map[order.Rule][3]int64{
-		{}:               {10, 20, 20}, // only the records without a key move, and they are processed up to 20
-		{By: order.None}: {10, 10, 10},
+	keyed := func(from, to int64) []KeyedSpan { return []KeyedSpan{{Topic: "t", ID: TopicID{1}, From: from, To: to}} }
+	for record, want := range map[*LaneOrder][3]int64{
+		{}:                                    {10, 20, 20}, // only the records without a key move, and they are processed up to 20
+		{Keyed: keyed(10, 25)}:                {10, 20, 25},
+		{Keyed: keyed(10, 40)}:                {10, 20, 30},
+		{Keyed: keyed(22, 40)}:                {10, 20, 20}, // the group has gone back since the search
+		{Rule: noOrder, Keyed: keyed(10, 40)}: {10, 10, 10},
 	} {
+		record.Group = "g"
+		rule := record.Rule
 		st := New(nil)
 		st.Apply(&TopicUpsert{Name: "t", ID: TopicID{1}, Partitions: 1})
 		frontier := keyrange.NewFrontier(at(10))
@@ -26,7 +32,7 @@ func TestNoSlotStaysAheadOfARecordThatANewOrderGivesIt(t *testing.T) {
 			Topics: []StoredTopic{{Name: "t", ID: TopicID{1}, Partitions: []StoredOffset{{Offset: 10, LeaderEpoch: -1}}}},
 			Shared: &RangeImage{Partitions: []*PartitionImage{{Topic: "t", ID: TopicID{1}, Frontier: frontier, PlainAt: -1}}},
 		})
-		require.Zero(t, st.Apply(&LaneOrder{Group: "g", Rule: rule}))
+		require.Zero(t, st.Apply(record))
 
 		got := [3]int64{10, 10, 10}
 		if p := st.Group("g").Ranges.Partition("t", TopicID{1}, 0); p != nil {

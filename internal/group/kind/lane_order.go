@@ -1,20 +1,18 @@
 package kind
 
 import (
+	"maps"
 	"slices"
-	"strconv"
 
-	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/order"
-	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // This file changes the rule by which a group's records get their slots. Say that an operator gives a split group --order-by none.
 //
 //  1. The switch now asks for another rule than [image.Group.Order]. The step is [OrderLevels], in which [LaneState.Mode] is Off: the lanes
-//     are levelled and merged, as after lanes disable.
+//     are levelled and merged, as after lanes disable. If that would stop the faster lanes for long, it is postponed (lanes/merge_order.go).
 //  2. Once no member needs a lane, the step is [OrderAdopts]. No partition is split meanwhile, and [LaneState.AdoptOrder] stores the rule.
 //  3. The step is [OrderHolds] again. New lanes get numbers of their own, since a number carries its rule.
 //
@@ -39,7 +37,7 @@ const (
 func (s *LaneState) OrderStep(group string) OrderStep {
 	im := s.leader.Durable.Group(group)
 	switch {
-	case s.adopting[group]:
+	case s.adoptions[group] != nil && s.adoptions[group].inFlight:
 		return OrderAdopts
 	case im == nil || s.wantedOrder(im) == im.Order:
 		return OrderHolds
@@ -82,6 +80,7 @@ func (s *LaneState) wantedOrder(im *image.Group) order.Rule {
 	case s.WhyOrderStays(im, wanted) != "":
 	case split && s.Probes[im.Name] != nil && s.Probes[im.Name].Running():
 		// A bad record keeps the lanes from becoming level.
+	case s.PostponedBy(im.Name) != nil && im.CanLevelLanes():
 	case split && im.Order == order.Rule{} && options.OrderBy == "" && s.leader.Durable.LaneMode(im.Name) == lane.Default:
 		// The setting has given it lanes before the upgrade, or beside workers, and no switch remembers their rule.
 	case !split && len(im.Members) == 0 && im.Spread() > 0:
@@ -94,13 +93,11 @@ func (s *LaneState) wantedOrder(im *image.Group) order.Rule {
 
 // WhyOrderStays returns why a group cannot go over to a rule now; "" if it can, or has that rule.
 func (s *LaneState) WhyOrderStays(im *image.Group, to order.Rule) string {
-	switch why := s.whyLanesStay(im, to); {
-	case why != "" || im.Order == to:
+	if why := s.whyLanesStay(im, to); why != "" || im.Order == to || len(im.Members) == 0 || im.HasWorkers() {
 		return why
-	case im.HasWorkers():
-		return s.whyNoWorkerOrder(im)
-	case len(im.Members) > 0 && len(im.UnreadLanes()) > 0:
-		return "no member reads " + im.UnreadLanes()[0].Topic + ", whose lanes are not level; start one, or delete the group's offsets of that topic"
+	}
+	if topic := im.UnreadTopic(); topic != "" {
+		return "no member reads " + topic + ", whose keys are at different offsets; start one, or delete the group's offsets of that topic"
 	}
 	return ""
 }
@@ -120,66 +117,35 @@ func (s *LaneState) whyLanesStay(im *image.Group, to order.Rule) string {
 	return ""
 }
 
-// whyNoWorkerOrder returns why a group, which may be nil, cannot go over to the rule of workers; "" if it can. Consumers that are replaced by
-// workers do not come back, so lanes that nobody levels may repeat records, unless those would be in committed output twice.
-func (s *LaneState) whyNoWorkerOrder(im *image.Group) string {
-	if why := s.whyLanesStay(im, order.Rule{}); why != "" || im == nil || im.Order == (order.Rule{}) {
-		return why
-	}
-	transactional := slices.ContainsFunc(im.UnreadLanes(), func(p *image.PartitionImage) bool { return p.Lanes.Transactional })
-	if transactional && !s.leader.Durable.LaneSwitch(im.Name).ForcedOff() {
-		return "no consumer is there to level lanes that were committed in transactions; start one, or accept repeats with lanes disable --force"
-	}
-	return ""
+// postponement delays a change of order until the lanes of a partition are at most so many offsets apart.
+type postponement struct {
+	topic     string
+	id        image.TopicID
+	partition int32
+	near      int64
 }
 
-// AdoptOrder proposes the new rule of a group, if that is due and possible. A range group must have planned in the step [OrderAdopts].
-func (s *LaneState) AdoptOrder(group string) {
-	if s.adopting[group] || s.OrderStep(group) != OrderAdopts {
-		return
+// PostponeOrder lets a group go on under its present rule, until the lanes of one of its partitions are near each other.
+func (s *LaneState) PostponeOrder(group string, p *image.PartitionImage, near int64) {
+	s.postponed[group] = postponement{p.Topic, p.ID, p.Partition, near}
+}
+
+// PostponedBy returns the partition for which a group's change of order waits, or nil.
+func (s *LaneState) PostponedBy(group string) *image.PartitionImage {
+	k, ok := s.postponed[group]
+	if im := s.leader.Durable.Group(group); ok && im != nil && im.Ranges != nil {
+		return im.Ranges.Partition(k.topic, k.id, k.partition)
 	}
-	im := s.leader.Durable.Group(group)
-	rule := s.wantedOrder(im)
-	if !im.MayReorder(rule) {
-		return
-	}
-	group, repeats, generation := im.Name, repeatsOfOrder(im, rule), im.Generation
-	s.adopting[group] = true
-	failed := func(image.Code) { delete(s.adopting, group) }
-	s.leader.Propose(&image.LaneOrder{Group: group, Rule: rule}, &Waiter{Failed: failed, Abandoned: failed, Committed: func(o image.Outcome) {
-		delete(s.adopting, group)
-		if !o.Stale {
-			s.noticeOrder(event.Notice{Group: group, Generation: generation, Value: rule.String()}, repeats)
+	return nil
+}
+
+// ResumeOrders ends the postponements whose lanes have come near, or are gone.
+func (s *LaneState) ResumeOrders() {
+	for _, group := range slices.Sorted(maps.Keys(s.postponed)) {
+		if p := s.PostponedBy(group); p == nil || p.Lanes == nil || p.Spread() <= s.postponed[group].near {
+			delete(s.postponed, group)
+			s.Tables.Wake(group)
 		}
-		s.Tables.Wake(group)
-	}})
-}
-
-// repeatsOfOrder bounds the processed records that come again because progress cannot stay with its slots. Consumers begin a whole partition
-// at its lowest offset anyway.
-func repeatsOfOrder(im *image.Group, to order.Rule) (repeats int64) {
-	for i := 0; im.Ranges != nil && i < len(im.Ranges.Partitions); i++ {
-		if p := im.Ranges.Partitions[i]; p.Lanes != nil || im.HasWorkers() {
-			high, _ := p.Frontier.High(keyrange.Whole())
-			repeats += high.Offset - im.OrderFloor(p, to).Offset
-		}
-	}
-	return repeats
-}
-
-func (s *LaneState) noticeOrder(n event.Notice, repeats int64) {
-	n.Kind, n.Reason = event.LanesReordered, n.Value
-	s.leader.Notice(n)
-	if p := s.Probes[n.Group]; p != nil {
-		p.Cancel("the order of the group's lanes has changed")
-	}
-	if repeats > 0 {
-		s.Repeated[n.Group] += repeats
-		s.leader.Notice(event.Notice{
-			Kind: event.LanesRepeat, Group: n.Group, Generation: n.Generation, Count: int(min(repeats, 1<<31-1)),
-			Reason: "the order has changed to " + strconv.Quote(n.Value) + ", and no consumer was left to level the lanes; " +
-				"processed records within this many offsets come again",
-		})
 	}
 }
 
@@ -192,7 +158,7 @@ func (g *Group) WhyNoWorkers() string {
 	if rule := s.Options(g.Name).Order(); rule.By != order.Key && s.ConfiguredMode(g.Name).Enabled() {
 		return "workers order by key, and the group has --order-by " + rule.OrderBy()
 	}
-	if why := s.whyNoWorkerOrder(g.Image); why != "" {
+	if why := s.whyLanesStay(g.Image, order.Rule{}); why != "" {
 		return "workers spread the records without a key, which the group's lanes do not, and " + why
 	}
 	return ""

@@ -15,8 +15,9 @@ type LaneState struct {
 	Repeated map[string]int64    // by group: see [event.LaneDescription.Repeated]
 	Marks    *mark.Book          // empty unless [LaneConfig.Fenced]
 
-	leader   *LeaderState
-	adopting map[string]bool // the groups whose [image.LaneOrder] is in flight
+	leader    *LeaderState
+	adoptions map[string]*adoption    // by group
+	postponed map[string]postponement // likewise
 }
 
 // NewLaneState returns the state of a machine that does not lead yet. wake becomes [LaneTables.Wake].
@@ -30,7 +31,7 @@ func (s *LaneState) Lead() {
 	s.Releases = make(map[string]*Release)
 	s.Probes = make(map[string]*Probing)
 	s.Repeated = make(map[string]int64)
-	s.adopting = make(map[string]bool)
+	s.adoptions, s.postponed = make(map[string]*adoption), make(map[string]postponement)
 	s.Marks = mark.NewBook(s.fenceTerms)
 }
 

@@ -137,10 +137,7 @@ func (t *TopicLanes) Numbering(group string) lane.Numbering {
 		t.indexed = extent
 		t.numberings = make(map[numberingKey]lane.Numbering)
 	}
-	key := numberingKey{first: table.FirstOf(group)}
-	if im := t.tables.leader.Durable.Group(group); im != nil {
-		key.order = im.Order
-	}
+	key := numberingKey{table.FirstOf(group), t.tables.leader.Durable.Group(group).OrderInForce()}
 	n, ok := t.numberings[key]
 	if !ok {
 		n = table.Numbering(group, key.order)

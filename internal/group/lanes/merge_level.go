@@ -45,6 +45,7 @@ type levelling struct {
 	stride   int64         // the most offsets by which a lane has advanced as it passed a lifted hold
 	patience time.Duration // how much longer the slowest lane may stand still before the next lift
 	attempts attempts
+	starving starving
 }
 
 // laggard is a lane that has yet to reach its hold.
@@ -111,6 +112,7 @@ func (mg *merger) followLevelling(m *merge, cp *copartitioned) {
 	}
 	if v.lift == nil {
 		mg.limitAttempt(m, laggards)
+		mg.limitOrderChange(m, cp, laggards)
 	}
 	if v.lift == nil && len(laggards) > 0 && mg.liftIsDue(m) {
 		mg.liftHolds(m, laggards)

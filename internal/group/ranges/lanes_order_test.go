@@ -141,19 +141,56 @@ func TestAWorkerGetsRangesOnlyOnceTheLanesSpreadRecordsWithoutAKey(t *testing.T)
 	require.Zero(t, w.noticed(event.LanesRepeat))
 }
 
-func TestAWorkerRepeatsNoOutputOfTransactionalLanes(t *testing.T) {
+func TestWorkersTakeOverUnevenLanes(t *testing.T) {
+	for name, c := range map[string]struct{ keyless, transactional, adopts, repeats bool }{
+		"all records have keys":   {transactional: true, adopts: true},
+		"one has none":            {keyless: true, adopts: true, repeats: true},
+		"and output would repeat": {keyless: true, transactional: true},
+	} {
+		w := splitWorld(t, 3)
+		for w.slowKey = 0; slotOf(w.slowKey)>>26 != order.Default.Slot(nil, 0)>>26; {
+			w.slowKey++
+		}
+		w.run(20 * time.Second)
+		im := w.Leader.Image().Group(w.group)
+		if c.transactional {
+			w.Land(event.Proposal{Record: &image.RangeUpdate{Group: w.group, Sequence: im.NextSequence(), Generation: im.Generation, Changes: []image.RangeChange{
+				{Kind: image.ChangeTransactional, Topic: "t", ID: w.id, Range: keyrange.Whole(), Until: -1},
+			}}})
+		}
+		w.keep(0)
+		spread := im.Spread()
+		require.Equal(t, w.committed(0), im.SplitPartitions()[0].Frontier.At(order.Default.Slot(nil, 0)).Offset, "those without a key are behind")
+		w.search = func(b *event.Backlog) {
+			w.findBacklog(b)
+			if b.ForOrder && c.keyless {
+				b.Ranges[0].Next.Offset, b.Ranges[0].Pending = b.Ranges[0].From+1, true
+			}
+		}
+		w.worker("a").rejoin()
+		w.run(5 * time.Second)
+		require.Equal(t, c.adopts, w.order() == order.Rule{}, name)
+		require.Equal(t, c.repeats, w.noticed(event.LanesRepeat) > 0, name)
+		require.Equal(t, c.repeats, im.Spread() < spread, name)
+	}
+}
+
+func TestAChangeOfTheOrderStopsNoKeyForALaneThatIsFarBehind(t *testing.T) {
 	w := splitWorld(t, 3)
-	w.slowKey = badKey
-	w.run(20 * time.Second)
-	im := w.Leader.Image().Group(w.group)
-	w.Land(event.Proposal{Record: &image.RangeUpdate{Group: w.group, Sequence: im.NextSequence(), Generation: im.Generation, Changes: []image.RangeChange{
-		{Kind: image.ChangeTransactional, Topic: "t", ID: w.id, Range: keyrange.Whole(), Until: -1},
-	}}})
-	w.keep(0)
-	require.NotZero(t, im.LaneSpread())
-	worker := w.worker("a")
-	require.Equal(t, image.InconsistentGroupProtocol, worker.send(worker.joinEvent()).Code)
-	require.Equal(t, order.Default, w.order())
+	w.slowKey, w.rate = badKey, 20 // its lane does half of its work
+	w.run(5 * time.Minute)
+	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
+	w.run(time.Minute)
+	for range 10 {
+		w.run(30 * time.Second)
+		require.Contains(t, w.processed[len(w.processed)-laneKeys:], 1, "the newest records are processed")
+	}
+	require.Contains(t, w.notes(), "has nearly caught up")
+
+	w.slowKey = -1
+	w.run(2 * time.Minute)
+	require.Equal(t, noOrder, w.order())
+	require.Zero(t, w.finish())
 }
 
 func TestAWorkerIsRefusedBesideAnotherOrder(t *testing.T) {
@@ -180,8 +217,15 @@ func TestLanesFromBeforeTheUpgradeKeepTheirOrder(t *testing.T) {
 		require.NotEmpty(t, before)
 		reached = version.V2
 		w.run(time.Minute)
+		update := func(o lane.Options, fields lane.Fields) {
+			w.do(event.SetLanes{Req: w.Request("lanes"), Group: w.group, Mode: lane.On, Options: &o, Keep: lane.OptionFields &^ fields})
+			w.run(time.Minute)
+		}
+		update(lane.Options{ParkAfter: time.Hour}, lane.FieldParkAfter)
 		require.Zero(t, w.order())
 		require.Equal(t, before, w.heldLanes())
+		update(lane.Options{OrderBy: "header:invoice"}, lane.FieldOrderBy)
+		require.Equal(t, "header:invoice", w.order().String(), "nobody has given up the order of the records without that header")
 	}
 }
 

@@ -34,9 +34,6 @@ func changePark(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause ima
 		done(refusal)
 		return
 	}
-	if !g.Image.IsRange() { // the slot is meant by the rule that the group's first lanes will have
-		g.LaneState.AdoptOrder(g.Name)
-	}
 	failed := func(code image.Code) { done(event.ChangeParkResult{Code: code}) }
 	g.Leader.Propose(&image.ParkUpdate{Group: g.Name, Time: g.Leader.Wall, Changes: changes}, &kind.Waiter{Failed: failed, Abandoned: failed, Committed: func(o image.Outcome) {
 		if o.Stale {
@@ -74,7 +71,8 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 	case c.OrderBy != "" && c.OrderBy != g.LaneState.Order(g.Name).OrderBy():
 		return nil, refusePark("the group has --order-by %s, and the command has found the key by another rule; repeat it, with the daemon's release",
 			g.LaneState.Order(g.Name).OrderBy())
-	case c.Op == image.OpPark && g.LaneState.OrderStep(g.Name) == kind.OrderAdopts && g.Image.IsRange():
+	case c.Op == image.OpPark && g.LaneState.OrderStep(g.Name) == kind.OrderAdopts && (g.Image.IsRange() || !g.LaneState.AdoptOrder(g.Name)):
+		// The slot is meant by the new rule, whose record has to come first.
 		return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the order of the group's lanes is changing"}
 	case !t.Exists():
 		refusal := refusePark("the group does not read topic %.250q", c.Topic)

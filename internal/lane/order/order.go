@@ -119,10 +119,11 @@ func (r Rule) Slot(value []byte, offset int64) uint32 {
 // Spreads reports whether the slot of a record with a [Rule.Value] depends on its offset, so that no other record waits for it.
 func (r Rule) Spreads(value []byte) bool { return r.By == None || value == nil && !r.Together }
 
+// SameValues reports whether two rules give the same slots to all records that have the key or header.
+func (r Rule) SameValues(o Rule) bool { return r.By == o.By && r.Header == o.Header }
+
 // OnlySpreads reports whether the next rule differs from this one only in that it spreads the records which lack the key or header.
-func (r Rule) OnlySpreads(next Rule) bool {
-	return r.Together && next == Rule{By: r.By, Header: r.Header}
-}
+func (r Rule) OnlySpreads(next Rule) bool { return r.SameValues(next) && r.Together && !next.Together }
 
 // Clone returns a rule that shares no memory with a request or a record.
 func (r Rule) Clone() Rule {

@@ -67,6 +67,11 @@ func (rep *Reporter) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, 
 	} else {
 		findOwner(&k, &d)
 	}
+	for _, s := range d.Parked { // a group without members has no ranges that would show it
+		if d.Shared == nil && s.Topic == k.Topic && s.Partition == k.Partition && s.Slot == k.Slot {
+			k.Frontier, k.Range.Offset, k.Range.Reason = s.Committed, s.Committed, "its key is parked"
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, rep.cfg.Directory().Patience(laneservice.LookupTimeout))
 	defer cancel()
 	if b := rep.parts.Watch.Bounds(ctx, rep.cfg.Directory().RealLog(endOf(q.Topic, id, k.Partition)), watch.Need{Since: began}); b.Code == 0 {
