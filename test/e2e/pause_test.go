@@ -105,7 +105,8 @@ func TestAReplayOfRunningLanesSparesAParkedKey(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--topics", "orders:1")
 	splitUnevenly(t, d, "--no-merge")
-	d.says(exitOK, "keys park g --partition 0 --offset 12", "Parked")
+	require.NoError(t, kafkaClient(t, upstreamOf(d)).ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Key: []byte("late")}).FirstErr())
+	d.says(exitOK, "keys park g --key late", "Parked") // no member commits any more, so its record waits
 	d.says(exitOK, "groups pause g", "is paused")
 	d.awaitOutput("groups describe g", "nothing: the group is paused")
 	d.says(exitOK, "groups resume g", "is not paused")
@@ -116,7 +117,7 @@ func TestAReplayOfRunningLanesSparesAParkedKey(t *testing.T) {
 	d.says(exitOK, reset+"--to-latest", "1 parked key keep waiting")
 	require.Equal(t, waitsFrom, d.group("g").Parked[0].Committed)
 	d.says(exitOK, reset+"--to-earliest", "members go on")
-	d.awaitOutput("groups describe g", `^orders +0 +\d +210 +\d+ +2 members`, `split into \d+ lanes$`)
+	d.awaitOutput("groups describe g", `^orders +0 +\d +211 +\d+ +2 members`, `split into \d+ lanes$`)
 	require.Len(t, d.group("g").Parked, 1)
 }
 

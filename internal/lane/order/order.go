@@ -105,13 +105,16 @@ func (r Rule) Value(key []byte, header func(name string) []byte) []byte {
 // record, as between transaction markers. It is odd, so a slot has one offset in 2³².
 const goldenRatio = 0x9e3779b9
 
-// Slot returns the slot of a record with a [Rule.Value]. Records that stay together count as having the empty value.
+// togetherSlot is that of the records which lack the key or header. It is arbitrary, but not that of the empty key, which is a key.
+const togetherSlot = 0xe0e0e0e0
+
+// Slot returns the slot of a record with a [Rule.Value].
 func (r Rule) Slot(value []byte, offset int64) uint32 {
 	switch {
 	case r.By == None:
 		return uint32(offset) * goldenRatio
 	case value == nil && r.Together:
-		value = []byte{}
+		return togetherSlot
 	}
 	return keyrange.Slot(value, offset)
 }

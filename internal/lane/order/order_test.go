@@ -20,9 +20,9 @@ func TestSlotsAreAFormat(t *testing.T) {
 		{Rule{}, []byte("k"), keyrange.Slot([]byte("k"), 0)},
 		{Rule{}, nil, keyrange.Slot(nil, 3)},
 		{Default, []byte("k"), keyrange.Slot([]byte("k"), 0)},
-		{Default, nil, 0xef46db37},
+		{Default, nil, 0xe0e0e0e0},
 		{invoice, []byte("k"), keyrange.Slot([]byte("17"), 0)},
-		{Rule{By: Header, Header: "other", Together: true}, []byte("k"), 0xef46db37},
+		{Rule{By: Header, Header: "other", Together: true}, []byte("k"), 0xe0e0e0e0},
 		{Rule{By: Header, Header: "other"}, []byte("k"), keyrange.Slot(nil, 3)},
 		{Rule{By: None}, []byte("k"), 0xdaa66d2b},
 	} {

@@ -27,7 +27,8 @@ func (rep *Reporter) retryOf(im *image.Group, s *image.ParkedSlot, policy lane.R
 		return nil
 	case image.RetryNever, image.RetryPlanned, image.RetryRunning:
 	case image.SkipDue:
-		if r.Withheld = rep.parts.Lanes.CopyFailure(im.Name, s); r.Withheld != "" {
+		r.Withheld = rep.parts.Lanes.CopyFailure(im.Name, s)
+		if r.Withheld != "" {
 			r.State = copyFailed
 		}
 	case image.NoTarget:
