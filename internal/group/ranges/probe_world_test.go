@@ -25,6 +25,7 @@ type probeWorld struct {
 	leaves       bool // a consumer that fails leaves at once, and another comes; otherwise it is blocked until its next rebalance
 	down         bool // all records fail
 	paused       bool
+	ignores      func(*plainConsumer, lane.Lane) bool // the application has paused that lane; nil: none
 	failures     int
 	blocked      map[*plainConsumer]bool
 	served       map[*plainConsumer]map[int32]int64
@@ -157,6 +158,9 @@ func (w *probeWorld) poll(c *plainConsumer) {
 	}
 	done := make(map[int32]int64)
 	for _, n := range slices.Sorted(maps.Keys(c.positions)) {
+		if l, _ := w.table().Lane(n); w.ignores != nil && w.ignores(c, l) {
+			continue
+		}
 		for _, r := range w.fetch(c, n) {
 			if w.bad[r.Offset] || w.down {
 				w.fail(c)

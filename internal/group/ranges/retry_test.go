@@ -98,14 +98,14 @@ func TestABadRecordIsRetriedAloneOnScheduleAndThenBlamed(t *testing.T) {
 				w.run(19 * time.Second)
 				require.Equal(t, 1, w.failures, "before the second time")
 				w.awaitOutlook(bad, image.SkipDue)
-				require.Equal(t, 2, w.failures)
+				require.Equal(t, 3, w.failures, "the last retry is confirmed")
 				require.Zero(t, w.noticed(event.ProbeBegun))
 				require.Equal(t, bad, w.slotAt(bad).Attempts.Record)
 				require.True(t, w.divert(bad))
 				w.processed[bad]++
 				w.run(20 * time.Second)
 				w.requireWaiting()
-				require.Equal(t, 2, w.failures)
+				require.Equal(t, 3, w.failures)
 			})
 		}
 	}
@@ -171,7 +171,7 @@ func TestAKeyWithoutANamedRecordIsSearchedForItsBadOne(t *testing.T) {
 	require.Zero(t, w.setPolicy(skipping(0)))
 	w.awaitOutlook(bad, image.SkipDue)
 	require.Equal(t, bad, w.slotAt(bad).Attempts.Record)
-	require.LessOrEqual(t, w.failures, 3)
+	require.LessOrEqual(t, w.failures, 4)
 }
 
 func TestAnOutageBlamesNoRecord(t *testing.T) {
@@ -187,6 +187,70 @@ func TestAnOutageBlamesNoRecord(t *testing.T) {
 	}
 }
 
+func TestAnOutageOfJustTheLastRetryBlamesNoRecord(t *testing.T) {
+	for _, leaves := range []bool{false, true} {
+		w := newRetryWorld(t, 1, lane.Retries{RetryAfter: []time.Duration{time.Hour}, SkipTo: "dead", SkipFrom: []string{"t"}},
+			func(w *probeWorld) { w.leaves = leaves })
+		innocent := w.parkNext(false)
+		w.bad[innocent] = true // for the length of one attempt
+		require.Zero(t, w.setPolicy(lane.Retries{RetryAfter: []time.Duration{time.Second}, SkipTo: "dead", SkipFrom: []string{"t"}}))
+		w.await("a failure", func() bool { return w.slotAt(innocent).Attempts.Failures == 1 })
+		clear(w.bad)
+		require.Zero(t, w.setPolicy(lane.Retries{RetryAfter: []time.Duration{time.Hour}, SkipTo: "dead", SkipFrom: []string{"t"}}))
+		w.neverBlamed(innocent, time.Minute)
+		require.Equal(t, 1, w.processed[innocent], "the confirmation does not wait for the schedule")
+	}
+}
+
+func TestARecordBehindSlowRecordsOfOtherKeysIsNotBlamed(t *testing.T) {
+	w := newRetryWorld(t, 1, lane.Retries{})
+	innocent := w.parkNext(false)
+	// The consumer always has later records of its other lanes in its queue, and is busy with one of them in each attempt.
+	w.bad[innocent] = true
+	w.inspect = func(in *event.Inspection) {
+		w.answerInspection(in)
+		for i := range in.Holdings {
+			h := &in.Holdings[i]
+			if l, _ := w.table().Lane(h.Number); h.Fetched && l.Range != w.slotAt(innocent).Range() {
+				h.Served = int64(len(w.keys)) + 1000
+			}
+		}
+	}
+	require.Zero(t, w.setPolicy(lane.Retries{RetryAfter: []time.Duration{time.Second}, SkipTo: "dead", SkipFrom: []string{"t"}}))
+	w.await("four attempts", func() bool {
+		require.NotEqual(t, image.SkipDue, w.outlook(innocent))
+		return w.slotAt(innocent).Attempts.Failures == 4
+	})
+}
+
+func TestAKeyWhoseLaneIsNotFetchedLetsOthersHaveTheirTurn(t *testing.T) {
+	w := newRetryWorld(t, 1, lane.Retries{})
+	unfetched, other := w.parkNext(false), w.parkNext(false)
+	require.NotEqual(t, w.keys[unfetched], w.keys[other])
+	w.ignores = func(_ *plainConsumer, l lane.Lane) bool { return l.Range == w.slotAt(unfetched).Range() }
+	require.Zero(t, w.setPolicy(lane.Retries{RetryAfter: []time.Duration{time.Second}}))
+	w.awaitOutlook(other, "ended")
+	require.Contains(t, fmt.Sprint(w.describe().Lanes.Notes), "has not fetched")
+	w.told = nil
+	w.run(10 * time.Minute)
+	require.LessOrEqual(t, w.noticed(event.RetryEnded), 2, "the attempts become rarer")
+}
+
+func TestAKeyWhoseLaneIsNotFetchedGoesToAnotherMember(t *testing.T) {
+	w := newRetryWorld(t, 2, lane.Retries{})
+	parked := w.parkNext(false)
+	slot := w.slotAt(parked).Range()
+	var first *plainConsumer
+	w.ignores = func(c *plainConsumer, l lane.Lane) bool {
+		if first == nil && l.Range == slot {
+			first = c
+		}
+		return c == first && l.Range == slot
+	}
+	require.Zero(t, w.setPolicy(lane.Retries{RetryAfter: []time.Duration{time.Second}}))
+	w.awaitOutlook(parked, "ended")
+}
+
 func TestARecordIsBlamedOnlyOnceOtherKeysMakeProgress(t *testing.T) {
 	w := newRetryWorld(t, 1, skipping(0), leaving)
 	w.rate = 0
@@ -197,7 +261,7 @@ func TestARecordIsBlamedOnlyOnceOtherKeysMakeProgress(t *testing.T) {
 	require.False(t, w.divert(bad))
 	w.rate = 1
 	w.awaitOutlook(bad, image.SkipDue)
-	require.Equal(t, 3, w.failures)
+	require.Equal(t, 4, w.failures)
 }
 
 func TestAFailureIsNoProofWhileAnotherLaneOfItsMemberFailsToo(t *testing.T) {

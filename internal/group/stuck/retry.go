@@ -78,7 +78,7 @@ func retryFacts(g *kind.Group, pl *lanes.Planner, p *kind.Probing) *retry.Facts 
 	}
 	slots := im.Parked()
 	slices.SortStableFunc(slots, func(a, b image.ParkedSlot) int { return cmp.Compare(dueOf(a), dueOf(b)) })
-	if p.Retrier.Busy() || len(slots) > 0 && dueOf(slots[0]) <= f.Wall {
+	if p.Retrier.Busy() || p.Retrier.Suspects() || len(slots) > 0 && dueOf(slots[0]) <= f.Wall {
 		f.Positions, f.Members = positionsOf(g), probeMembers(g, nil, nil)
 	}
 	for _, s := range slots {
@@ -87,7 +87,8 @@ func retryFacts(g *kind.Group, pl *lanes.Planner, p *kind.Probing) *retry.Facts 
 		f.Keys = append(f.Keys, retry.Key{
 			Log: log, Offset: s.Offset, Slot: s.Slot, Attempts: s.Attempts, Committed: s.Committed, Delivered: s.DeliverBelow, Revoking: s.Revoking,
 			Decides: options.SkipTo != "" && int(s.Attempts.Failures)+1 >= len(options.RetryAfter), Extra: outlook == image.SkipUnproven,
-			Due: dueOf(s) <= f.Wall && s.DeliverUntil <= f.Wall && mayDeliver(g, pi, s.Park) &&
+			Due: dueOf(s) <= f.Wall,
+			Ready: s.DeliverUntil <= f.Wall && mayDeliver(g, pi, s.Park) &&
 				slices.ContainsFunc(f.Positions, func(at probe.Position) bool { return at.Log == log && at.Owner != "" }),
 		})
 		if s.Attempts.Stage.Delivers() && im.IsRange() && pi.LaneAt(s.Slot) == s.Range() {
@@ -122,6 +123,10 @@ func RetryNotes(g *kind.Group) (notes []string) {
 	}
 	if g.Image == nil {
 		return notes
+	}
+	if p := g.LaneState.Probes[g.Name]; p != nil && p.Retrier.Balked() {
+		notes = append(notes, "a consumer has not fetched the lane of a retried key, so that key is retried ever more rarely; "+
+			"if the application has paused the lane, restart it")
 	}
 	for _, t := range g.Image.Topics {
 		if name := t.Topic.Name; o.SkipTo != "" && len(o.SkipFrom) > 0 && name != o.SkipTo && !slices.Contains(o.SkipFrom, name) {

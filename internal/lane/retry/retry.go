@@ -8,14 +8,18 @@
 //     in time. Records before it, and all those of a key that was parked without a named record, are released in growing steps.
 //  4. Revoking: wait until the member has given the lane back.
 //  5. Clearing, only if the record has failed alone at the witness: wait until the records that were then pending in that member's other
-//     lanes are committed, since one of those may have been the cause. Then the record is blamed.
+//     lanes are committed, since one of those may have been the cause. A member that had records ahead of this one, and goes
+//     on without a restart, may never have reached it: that proves nothing, unless it was seen to retry the record or to pass it.
+//  6. The end of a brief outage, or of a slow record of another key, looks just the same. So the record is only a suspect, and gets one more
+//     attempt at once, with a fresh witness. If that ends likewise, the record is blamed.
 //
 // Invariants:
 //
 //   - A group has one attempt at a time, and none begins during a probe.
 //   - An attempt moves no offset. Only the skip of a blamed record does, which is not this package's.
 //   - An attempt that is interrupted, as by a rebalance, a pause or an election, counts for nothing.
-//   - The schedule is in [lane.Attempts], which is replicated. A [Retrier] has only the evidence of the present attempt.
+//   - A key whose lane is not fetched keeps no other key from its attempts; see balks.go.
+//   - The schedule is in [lane.Attempts], which is replicated. A [Retrier] has only evidence, whose loss costs further attempts.
 package retry
 
 import (
@@ -35,6 +39,8 @@ const (
 	leastPatience = time.Minute
 	// noticeTime is how long the leader may take to learn of a fetch.
 	noticeTime = 5 * time.Second
+	// retriesLinger is how long [probe.Position.Retries] may stay set after a client has gone back.
+	retriesLinger = 30*time.Second + noticeTime
 	// maxClearing covers the pauses of a supervisor between restarts.
 	maxClearing = 10 * time.Minute
 )
@@ -49,7 +55,8 @@ type Key struct {
 	Delivered int64 // the hold of the last delivery
 	Revoking  bool  // a member has it
 
-	Due bool // it is to be delivered, and a member can take it
+	Due   bool // its time has come
+	Ready bool // a member can take it
 	// Decides says that a failure of its next attempt could lead to a skip. With Extra, that attempt is beyond the schedule.
 	Decides, Extra bool
 }
@@ -65,7 +72,7 @@ type Facts struct {
 	Paused bool
 	Keys   []Key // the longest due first
 
-	// These may be empty unless a key is due or the retrier is [Retrier.Busy].
+	// These may be empty unless a key is due, or the retrier is [Retrier.Busy] or [Retrier.Suspects] one.
 	Positions []probe.Position // as in [probe.Facts]
 	Lanes     []probe.Position // the parked slots
 	Members   []probe.Member
@@ -112,6 +119,8 @@ type Retrier struct {
 	attempt
 	restUntil time.Duration // no attempt begins before it
 	turn      int           // among the keys with an extra attempt
+	suspect   *Key          // as it was after the attempt that is to be confirmed; nil: none
+	balks     []balk
 }
 
 type attempt struct {
@@ -120,6 +129,7 @@ type attempt struct {
 	key   Key           // as it should be stored
 
 	witness string // the member that has just committed another key; "": none
+	taker   string // the member that should get the lane if there is no witness; "": any
 	holder  string
 	watches []watch
 
@@ -134,6 +144,11 @@ type attempt struct {
 	connected bool             // the holder had a connection at the last look
 	others    []probe.Position // the holder's, at the last look
 	failedAt  time.Duration
+
+	behind  bool // the holder had records of other lanes ahead of the step
+	reached bool // it was seen to retry the step, or to pass it
+	// A client that gets a lane again goes back in it, too. So that shows no retry of the step before this time.
+	retriesFrom time.Duration
 }
 
 // Busy reports whether an attempt is under way.
@@ -146,7 +161,16 @@ func (r *Retrier) Delivers() bool { return r.phase == offering || r.phase == try
 func (r *Retrier) Disturbs() bool { return r.phase == trying || r.phase == revoking }
 
 // Witness returns the member that should get the lane; "": any.
-func (r *Retrier) Witness() string { return r.witness }
+func (r *Retrier) Witness() string { return cmp.Or(r.witness, r.taker) }
+
+// Suspects reports whether a failure is to be confirmed.
+func (r *Retrier) Suspects() bool { return r.suspect != nil }
+
+// suspected reports whether a key's record is the suspect, and has failed so many times since it became that.
+func (r *Retrier) suspected(k *Key, failures int32) bool {
+	s := r.suspect
+	return s != nil && k.is(s) && k.Extra && k.Record == s.Record && k.Failures == s.Failures+failures
+}
 
 func (r *Retrier) enter(p phase, f *Facts) { r.phase, r.since = p, f.Now }
 
@@ -190,11 +214,16 @@ func (r *Retrier) change(stage lane.Stage, text string) *Change {
 }
 
 // next returns the key whose attempt comes next, or nil. Extra attempts may wait for a witness for ever, so they take turns, and come last.
+// Only the suspect comes first, whether it is due or not.
 func (r *Retrier) next(f *Facts) *Key {
+	free := func(k *Key) bool { return k.Ready && !k.Revoking && f.Now >= r.balkOf(k).until }
+	if i := slices.IndexFunc(f.Keys, func(k Key) bool { return r.suspected(&k, 0) && free(&k) }); i >= 0 {
+		return &f.Keys[i]
+	}
 	var extra []*Key
 	for i := range f.Keys {
 		switch k := &f.Keys[i]; {
-		case !k.Due || k.Revoking:
+		case !k.Due || !free(k):
 		case k.Extra:
 			extra = append(extra, k)
 		default:
@@ -212,6 +241,10 @@ func (r *Retrier) begin(f *Facts) *Change {
 		r.key = f.Keys[i]
 		return r.change(lane.Resting, "")
 	}
+	if !slices.ContainsFunc(f.Keys, func(k Key) bool { return r.suspected(&k, 0) }) {
+		r.suspect = nil
+	}
+	r.balks = slices.DeleteFunc(r.balks, func(b balk) bool { return !slices.ContainsFunc(f.Keys, func(k Key) bool { return k.is(&b.key) }) })
 	k := r.next(f)
 	if k == nil || f.Probing || f.Merging || f.Now < r.restUntil {
 		return nil
@@ -220,10 +253,11 @@ func (r *Retrier) begin(f *Facts) *Change {
 	if k.Offset >= 0 && k.Delivered > k.Offset && k.Committed+f.Gap > k.Offset { // some clients commit only when they lose the lane
 		return r.pass()
 	}
+	parts := r.avoidBalkers(candidates(f, k.Log))
 	if !k.Decides {
 		return r.offer(f)
 	}
-	r.watches = watchesOf(candidates(f, k.Log), f.Gap)
+	r.watches = watchesOf(parts, f.Gap)
 	r.enter(vouching, f)
 	return nil
 }
@@ -244,7 +278,7 @@ func (r *Retrier) vouch(f *Facts) *Change {
 	case !r.key.Extra: // it may still pass
 		return r.offer(f)
 	default:
-		r.attempt = attempt{}
+		r.attempt, r.suspect = attempt{}, nil
 		r.turn++
 	}
 	return nil
@@ -278,7 +312,7 @@ func (r *Retrier) try(f *Facts) *Change {
 	case f.Probing:
 		return r.interrupt(f, "a probe has begun")
 	case f.Now-r.since >= 2*patience(f):
-		return r.interrupt(f, "no consumer has fetched the key's lane, or its records could not be read")
+		return r.balk(f, &at, "no consumer has fetched the key's lane, or its records could not be read")
 	case r.phase == trying && at.Owner != r.holder:
 		return r.interrupt(f, "its consumer has given the lane up")
 	case at.Owner == "" || !at.Fetched || at.Disconnected:
@@ -287,13 +321,13 @@ func (r *Retrier) try(f *Facts) *Change {
 		r.answer = nil
 	case r.answer != nil:
 		r.holder = at.Owner
-		return r.release(f)
+		return r.release(f, &at)
 	}
 	return nil
 }
 
 // release begins the next step, or ends the park if none is left.
-func (r *Retrier) release(f *Facts) *Change {
+func (r *Retrier) release(f *Facts, at *probe.Position) *Change {
 	k, a := &r.key, r.answer
 	records := slices.DeleteFunc(a.Records, func(o lane.Record) bool { return o.Offset < k.Committed+f.Gap })
 	r.answer = nil
@@ -318,6 +352,11 @@ func (r *Retrier) release(f *Facts) *Change {
 	k.Stage, k.From, k.Record = lane.Released, k.Committed, first
 	r.step, r.alone, r.served = records[:n], n == 1, false
 	r.question.Most, r.connected = 0, true
+	r.behind = slices.ContainsFunc(f.Positions, func(o probe.Position) bool { return o.Owner == r.holder && o.Served > o.Committed+f.Gap })
+	r.reached, r.retriesFrom = false, f.Now
+	if at.Retries {
+		r.retriesFrom += retriesLinger
+	}
 	r.enter(trying, f)
 	c := &Change{Key: *k, Below: records[n-1].Offset + 1}
 	if r.size == 1 {
@@ -344,14 +383,16 @@ func (r *Retrier) judge(f *Facts, at *probe.Position) *Change {
 	}
 	served, limit := at.Served > r.step[0].Offset, cmp.Or(f.After, holder.Timeout)
 	// A client that prefetches has the record in its queue, behind those of its other lanes.
-	queued := r.followOthers(f) && !at.Retries && r.step[0].Offset >= at.Overtaken
+	r.reached = r.reached && len(r.step) == before || at.Retries && f.Now >= r.retriesFrom || r.step[0].Offset < at.Overtaken
+	queued := r.followOthers(f) && !r.reached
+	r.behind = r.behind || r.served && queued
 	r.connected = !at.Disconnected
 	switch {
 	case len(r.step) < before || served && !r.served || r.served && queued:
 		r.served, r.since = r.served || served, f.Now
 	case !r.served && waited >= patience(f):
-		return r.interrupt(f, "its consumer was not served the record")
-	case r.served && waited >= limit:
+		return r.balk(f, at, "its consumer was not served the record")
+	case r.served && waited >= limit && (r.reached || !r.key.Decides || f.Now >= r.retriesFrom):
 		return r.fail(f, "nothing was committed for "+limit.String())
 	}
 	return nil
@@ -370,6 +411,7 @@ func (r *Retrier) followOthers(f *Facts) (progress bool) {
 func (r *Retrier) fail(f *Facts, how string) *Change {
 	k, text := &r.key, "the retry of offset "+strconv.FormatInt(r.step[0].Offset, 10)
 	k.Since = f.Wall
+	r.balkOf(k).times = 0
 	if r.alone {
 		k.Failures++
 	} else {
@@ -401,9 +443,12 @@ func (r *Retrier) clear(f *Facts) *Change {
 	}
 	var c *Change
 	switch {
+	case len(r.watches) == 0 && r.behind && !r.reached && f.member(r.holder) != nil:
+	case len(r.watches) == 0 && r.key.Extra && !r.suspected(&r.key, 1):
+		r.suspect = new(r.key)
 	case len(r.watches) == 0 && r.key.Extra:
 		r.key.Since = f.Wall
-		c = r.change(lane.Blamed, "offset "+strconv.FormatInt(r.key.Record, 10)+" has failed alone, while other keys made progress")
+		c = r.change(lane.Blamed, "offset "+strconv.FormatInt(r.key.Record, 10)+" has failed alone twice, and other keys made progress before and after each time")
 	case len(r.watches) > 0 && !f.Probing && f.Now-r.since < 2*patience(f) && f.Now-r.failedAt < maxClearing:
 		return nil
 	}
