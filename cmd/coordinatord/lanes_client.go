@@ -96,11 +96,12 @@ func (c *laneClient) alter(ctx context.Context, group string, configs []kmsg.Inc
 }
 
 // changedConfigs returns the mode and the options that an update names. If the state before it is known, it leaves out those that do
-// not change, since setting a dead-letter topic needs a permission on it.
+// not change, since setting a dead-letter topic needs a permission on it. The topic of --then-skip-to is sent all the same: that has
+// the daemon check the topics which the group reads by now.
 func changedConfigs(before *laneconfig.Group, update lane.Update) (configs []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
 	for name, value := range laneconfig.Configs(update) {
 		if before != nil && name != laneconfig.Mode && slices.Contains(laneconfig.Writable, name) {
-			if old, _ := before.Config(name); old == value {
+			if old, _ := before.Config(name); old == value && (name != laneconfig.SkipTo || value == "") {
 				continue
 			}
 		}

@@ -80,7 +80,7 @@ the consumers' commit interval plus their longest poll.`,
 	fs.Int32Var(&f.maxRate, "max-rate", 0, "serve the whole group at most so many `records` a second; 0: no limit")
 	fs.StringVar(&f.retryAfter, "retry-after", "", "deliver a parked key again after each of these `times`, such as 10s,1m,10m")
 	fs.StringVar(&f.skipTo, "then-skip-to", "", "copy a record that has failed in every retry to this `topic`, and let its key go on")
-	fs.Int32Var(&f.maxSkips, "max-skips-per-hour", 0, fmt.Sprintf("beyond so many `records` in an hour, keys stay parked; 0: %d", lane.DefaultMaxSkips))
+	fs.Int32Var(&f.maxSkips, "max-skips-per-hour", 0, fmt.Sprintf("beyond so many `records` in an hour, keys stay parked (default %d)", lane.DefaultMaxSkips))
 	f.given = fs.Changed
 	onlyOnCommandLine(cmd, "no-merge", "merge", "no-balance", "yes", "force", "dead-letter-topic", "park-after",
 		"order-by", "keyless", "max-rate", "retry-after", "then-skip-to", "max-skips-per-hour")
@@ -92,6 +92,9 @@ the consumers' commit interval plus their longest poll.`,
 func (f *enableFlags) update() (lane.Update, error) {
 	if f.merge && f.noMerge {
 		return lane.Update{}, usagef("--merge and --no-merge are mutually exclusive")
+	}
+	if f.given("max-skips-per-hour") && f.maxSkips == 0 { // the config takes 0 for the default
+		return lane.Update{}, usagef("--max-skips-per-hour: must be at least 1; to stop all skips, use --then-skip-to ''")
 	}
 	topics, err := laneconfig.ParseTopics(strings.Join(f.deadLetterTopics, ","))
 	if err != nil {

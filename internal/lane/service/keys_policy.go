@@ -189,8 +189,14 @@ func (svc *Service) readBlamed(ctx context.Context, s *dueSkip) (*kgo.Record, er
 	return nil, errors.New("it has been deleted")
 }
 
+// internalTopics are those to which Kafka lets no client write.
+var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
+
 // CheckSkipTarget implements gateway.LaneAdmin.
 func (svc *Service) CheckSkipTarget(ctx context.Context, group, target string) (topics []string, err error) {
+	if slices.Contains(internalTopics, target) {
+		return nil, refuseKeys(image.InvalidConfig, "the topic %s is internal to Kafka, and takes no dead letters; name another topic", target)
+	}
 	if topics, err = svc.topicsOf(ctx, group); err != nil {
 		return nil, err
 	}
