@@ -85,11 +85,18 @@ groups:
           summary: "{{ $labels.instance }} took over from a leader that was alive. --raft-heartbeat-timeout is too short for this network or load."
 
       - alert: CoordinatordGroupLagging
-        expr: max by (job, group, topic) (coordinatord_group_lag_seconds{group!~"console-consumer-.*"}) > 600
+        expr: max by (job, group, topic) (coordinatord_group_lag_seconds{group!~"console-consumer-.*"}) > 600 unless on (job, group) coordinatord_group_paused == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: A record of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for group {{ $labels.group }}. See coordinatord groups describe.
+
+      - alert: CoordinatordGroupPaused
+        expr: max by (job, group) (coordinatord_group_paused) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Group {{ $labels.group }} has been paused for an hour, and its records wait. See coordinatord groups describe.
 
       - alert: CoordinatordLagUnknown
         expr: max by (job) (coordinatord_lag_unknown) > 0

@@ -48,6 +48,8 @@ type GroupLag struct {
 
 	Parts  *balance.Parts `json:"-"` // of the whole group's backlog; nil: not measured
 	AtRate bool           `json:"-"` // its rate limit holds it back, which is measured in a group of any size
+	// PausedWith is the number of members of a paused group, which has no use for more; nil: it is not paused.
+	PausedWith *int `json:"-"`
 }
 
 // measuredConsumers is the least size of a group whose backlog is measured. Scaled below it, a group would forget its limit and grow again.
@@ -93,7 +95,11 @@ func (h *handlers) groupLag(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err == nil && perConsumer > 0 {
-		lag.WantedConsumers = new(lag.wanted(perConsumer))
+		wanted := lag.wanted(perConsumer)
+		if lag.PausedWith != nil {
+			wanted = min(wanted, int64(*lag.PausedWith))
+		}
+		lag.WantedConsumers = &wanted
 	}
 	h.respond(w, r, lag, err)
 }

@@ -80,11 +80,11 @@ type GroupLag struct {
 	Amount
 	Name    string
 	Members int
+	Paused  bool       // by an operator
 	Time    time.Time  // of the measurement
 	Topics  []TopicLag // by name; none: the group reads no topic, and has no lag
 
 	active   time.Time // see [Group.Active]
-	paused   bool
 	turnover stall.Turnover
 	readers  progress.Readers
 	maxRate  int32

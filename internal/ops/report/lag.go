@@ -73,9 +73,15 @@ func (rep *Reporter) GroupLag(ctx context.Context, group, topic string) (httpapi
 	if err != nil {
 		return httpapi.GroupLag{}, unavailable(err)
 	}
+	var pausedWith *int
+	rep.node.Loop().ReadImage(func(st *image.State) { // the measurement may predate the pause
+		if im := st.Group(group); im.IsPaused() {
+			pausedWith = new(len(im.Members))
+		}
+	})
 	return httpapi.GroupLag{
 		Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), Use: lanesJSON(&checked.Lanes).Use, Parts: checked.Lanes.Parts, MeasuredAt: g.Time.UTC(),
-		AtRate: checked.Lanes.Rate != nil && checked.Lanes.Rate.Reached,
+		AtRate: checked.Lanes.Rate != nil && checked.Lanes.Rate.Reached, PausedWith: pausedWith,
 	}, nil
 }
 

@@ -17,6 +17,7 @@ var (
 	lagRecordsDesc   = prometheus.NewDesc("coordinatord_group_lag_records", "Records that the group has not processed. Absent while unknown.", lagLabels, nil)
 	lagSecondsDesc   = prometheus.NewDesc("coordinatord_group_lag_seconds", "Age of the oldest record that the group has not processed. Absent while unknown.", lagLabels, nil)
 	lagEstimatedDesc = prometheus.NewDesc("coordinatord_group_lag_estimated", "1 if the lag is an estimate, 0 if it is counted.", lagLabels, nil)
+	pausedDesc       = prometheus.NewDesc("coordinatord_group_paused", "1 for a group with lag gauges that an operator has paused.", []string{"group"}, nil)
 	lagUnknownDesc   = prometheus.NewDesc("coordinatord_lag_unknown", "Pairs of group and topic whose lag could not be measured.", nil, nil)
 	lagOmittedDesc   = prometheus.NewDesc("coordinatord_lag_omitted", "Pairs of group and topic without gauges, because of --lag-max-gauges or the group's name.", nil, nil)
 )
@@ -29,7 +30,7 @@ type lagCollector struct {
 
 // Describe implements prometheus.Collector.
 func (lagCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{lagRecordsDesc, lagSecondsDesc, lagEstimatedDesc, lagUnknownDesc, lagOmittedDesc} {
+	for _, d := range []*prometheus.Desc{lagRecordsDesc, lagSecondsDesc, lagEstimatedDesc, pausedDesc, lagUnknownDesc, lagOmittedDesc} {
 		out <- d
 	}
 }
@@ -40,6 +41,7 @@ func (c lagCollector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	exported, unknown, omitted := 0, 0, 0
+	paused := map[string]float64{"": 0} // so that a healthy daemon has the metric of the alerts
 	for _, pair := range c.last().Ranked {
 		switch g, t := pair.Group, pair.Topic; {
 		case t.Err != nil:
@@ -57,7 +59,13 @@ func (c lagCollector) Collect(out chan<- prometheus.Metric) {
 				estimated = 1
 			}
 			gauge(lagEstimatedDesc, estimated, g.Name, t.Name)
+			if g.Paused {
+				paused[g.Name] = 1
+			}
 		}
+	}
+	for group, value := range paused {
+		gauge(pausedDesc, value, group)
 	}
 	gauge(lagUnknownDesc, float64(unknown))
 	gauge(lagOmittedDesc, float64(omitted))

@@ -30,6 +30,7 @@ var sick = map[string]string{
 	"CoordinatordCutOffFromBroker":     `coordinatord_kafka_brokers_cut_off{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordSpuriousElections":    `coordinatord_raft_spurious_elections_total{job="coordinatord",instance="a",shard="0"} 0x200 1x200`,
 	"CoordinatordGroupLagging":         `coordinatord_group_lag_seconds{job="coordinatord",instance="a",group="g",topic="t"} 0+5x400`,
+	"CoordinatordGroupPaused":          `coordinatord_group_paused{job="coordinatord",instance="a",group="g"} 1x400`,
 	"CoordinatordLagOmitted":           `coordinatord_lag_omitted{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordLagUnknown":           `coordinatord_lag_unknown{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordKeyParked":            `coordinatord_parked_keys{job="coordinatord",instance="a",group="g",topic="t"} 1x400`,
