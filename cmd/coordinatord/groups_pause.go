@@ -46,7 +46,7 @@ groups resume. The command returns once none has one. After --timeout it exits 1
 and the pause stays.
 
 A partition without a commit gets the offset at which its member began. If that
-is in doubt, the pause needs --force.`,
+is in doubt, or the group has never committed, the pause needs --force.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(change.Reason) > laneconfig.MaxReasonBytes {
 				return usagef("--reason: must have at most %d bytes", laneconfig.MaxReasonBytes)

@@ -170,8 +170,9 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 		var staysPaused bool
 		staysPaused, err = a.whilePaused(ctx, &laneClient{&f.clientFlags, client}, group, f.force, reset)
 		report.Paused = staysPaused
-	} else {
-		err = reset()
+	} else if err = reset(); err == nil && f.execute {
+		state, _ := (&laneClient{&f.clientFlags, client}).pauseOf(ctx, group) // the reset needs no right to read it
+		report.Paused = state.Pause != nil && state.Pause.Until.IsZero()
 	}
 	if err != nil {
 		return err

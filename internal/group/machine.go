@@ -27,7 +27,7 @@ type Machine struct {
 	upserting map[string][]awaiting // topics with a pending TopicUpsert, and the heartbeats that wait for it
 	awaited   map[sender]string     // the topic for which the heartbeats of a member wait
 	sweep     kind.Deadline
-	pauseEnd  kind.Deadline // see endLapsedPauses
+	pauseEnd  kind.Deadline // see checkPauses
 	sweeps    []string      // groups that the current sweep has yet to check
 	unchecked int           // steps since the invariants were last checked, under their build tag
 
@@ -47,7 +47,7 @@ func New(cfg Config) *Machine {
 	m.folder = folder{leader: &m.leader, answer: m.fetch, starts: make(map[logName]logStart)}
 	m.lanes = kind.NewLaneState(&m.leader, m.lanesChanged)
 	m.sweep.Action = m.expireOffsets
-	m.pauseEnd.Action = m.endLapsedPauses
+	m.pauseEnd.Action = m.checkPauses
 	return m
 }
 
@@ -80,6 +80,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 		if im.IsPausedBriefly() {
 			m.watchPause(im.Pause.Until)
 		}
+		m.watchReset(im)
 		m.stepProbe(im.Name)
 	}
 	if plant.StagedLost {

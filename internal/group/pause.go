@@ -48,6 +48,8 @@ func (m *Machine) pauseRecord(name string, c *event.ChangePause) (*image.PauseUp
 	switch {
 	case m.isAtKafka(name):
 		return refuse(image.GroupIDNotFound, "the group's home is Kafka, which cannot pause it; groups describe says why")
+	case im == nil && (c.Op == event.ReadPause || c.Op == event.EndPause):
+		return refuse(image.GroupIDNotFound, "the daemon coordinates no such group; one that runs on Kafka has no pause")
 	case im == nil:
 		return refuse(image.GroupIDNotFound, "the daemon coordinates no such group; it cannot pause one that runs on Kafka")
 	case c.Op == event.ReadPause, c.Op == event.EndPause && !owns, c.Token != 0 && im.IsPaused() && !im.IsPausedBriefly():
@@ -132,6 +134,7 @@ func (m *Machine) proposePause(r *image.PauseUpdate, by string, respond func(ima
 			m.leader.Notice(event.Notice{Kind: event.GroupPaused, Group: r.Group, Reason: strings.TrimSuffix("by "+by+": "+r.Reason, ": ")})
 		}
 		respond(o.Code)
+		m.watchReset(m.image.Group(r.Group))
 		m.lanesChanged(r.Group)
 	}})
 }
@@ -153,9 +156,25 @@ func (m *Machine) leaseLeft(until int64) time.Duration {
 	return 0
 }
 
-// endLapsedPauses resumes the groups whose command has died.
-func (m *Machine) endLapsedPauses() {
+// settleInterval is how late a commit that a reset has held may be stored.
+const settleInterval = 5 * time.Second
+
+// watchReset has the pauses checked again if a group, which may be nil, may come to have a held commit.
+func (m *Machine) watchReset(im *image.Group) {
+	if im != nil && im.Reset != nil {
+		m.watchPause(m.leader.Wall + settleInterval.Milliseconds())
+	}
+}
+
+// checkPauses resumes the groups whose command has died, and stores the commits that a reset has held for long enough.
+func (m *Machine) checkPauses() {
 	for _, im := range m.image.Groups() {
+		if im.OwesSettling(m.leader.Wall) { // after a failure, the next check proposes it again
+			m.leader.Propose(&image.PauseUpdate{Group: im.Name, Settles: true, Since: m.leader.Wall}, &kind.Waiter{
+				Failed: func(image.Code) {}, Abandoned: func(image.Code) {}, Committed: func(image.Outcome) { m.lanesChanged(im.Name) },
+			})
+		}
+		m.watchReset(im)
 		if !im.IsPausedBriefly() {
 			continue
 		}

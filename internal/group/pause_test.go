@@ -260,3 +260,113 @@ func TestWhichGroupsCanBePaused(t *testing.T) {
 	w.Leader.Configure(func(c *group.Config) { c.ClusterVersion = func() version.Version { return version.V1 } })
 	require.Contains(t, w.change(event.BeginPause, 0).Message, "finish the upgrade")
 }
+
+// replayWorld has a classic member that has got the three partitions of t back, after a reset of them all.
+type replayWorld struct {
+	*pauseWorld
+	*classicMember
+	stored grouptest.Copy
+}
+
+func newReplayWorld(t *testing.T, from, to int64) replayWorld {
+	t.Helper()
+	w := replayWorld{stored: grouptest.Copy{}}
+	w.pauseWorld, w.classicMember = runningClassic(t, "range")
+	w.Apply(&image.TopicUpsert{Name: "t", ID: pauseTopic, Partitions: 3})
+	w.commits(from, from, from)
+	w.change(event.BeginPause, 0)
+	w.rebalance(nil)
+	w.commitEach("", -1, to, to, to)
+	w.change(event.EndPause, 0)
+	require.Equal(t, image.RebalanceInProgress, w.heartbeat())
+	w.rebalance(nil)
+	return w
+}
+
+// omitted stands for a partition that a commit does not name.
+const omitted = -2
+
+// commitEach commits an offset for each partition, and returns those that the group then has.
+func (w replayWorld) commitEach(member string, generation int32, offsets ...int64) []int64 {
+	c := commitOf(member, generation, 0)
+	c.Req, c.Topics[0].Partitions = w.Request("commit"), nil
+	for i, offset := range offsets {
+		if offset != omitted {
+			c.Topics[0].Partitions = append(c.Topics[0].Partitions, image.OffsetPartition{Partition: int32(i), Offset: offset})
+		}
+	}
+	w.Step(&c)
+	require.Equal(w.T, image.None, w.replies[c.Req].(*event.CommitResult).Code)
+	grouptest.Materialise(w.World.Leader, w.stored)
+	require.Equal(w.T, w.World.Leader.Hash(), grouptest.Rebuilt(w.stored, w.Config).Hash())
+	return w.offsets()
+}
+
+func (w replayWorld) commits(offsets ...int64) []int64 {
+	return w.commitEach(w.MemberID, w.Generation, offsets...)
+}
+
+func (w replayWorld) offsets() (all []int64) {
+	for partition := range int32(3) {
+		at, _ := w.World.Leader.Image().Group("g").Committed("t", pauseTopic, partition)
+		all = append(all, at.Offset)
+	}
+	return all
+}
+
+func (w replayWorld) idle(d time.Duration) []int64 {
+	for end := w.Now.Add(d); w.Now.Before(end); w.Advance(5 * time.Second) {
+		require.Equal(w.T, image.None, w.heartbeat())
+	}
+	return w.offsets()
+}
+
+func TestABatchFromBeforeAResetSkipsNoReplay(t *testing.T) {
+	w := newReplayWorld(t, 400, 0)
+	require.Equal(t, []int64{0, 0, 0}, w.commits(800, 800, 800))
+	w.Failover(true)
+	require.Equal(t, []int64{0, 0, 0}, w.idle(30*time.Second))
+	require.Equal(t, []int64{300, 0, 0}, w.commits(300))
+	require.Equal(t, []int64{300, 900, 0}, w.commits(omitted, 900), "a second commit is the member's position")
+	require.Equal(t, []int64{300, 900, 800}, w.idle(45*time.Second), "no batch takes so long, so the replay had ended there")
+	require.Equal(t, []int64{800, 900, 800}, w.commits(800))
+}
+
+func TestABatchFromBeforeAResetBringsNoSkippedRecordsBack(t *testing.T) {
+	w := newReplayWorld(t, 400, 2000)
+	require.Equal(t, []int64{2000, 2000, 2000}, w.commits(800, 400))
+	require.Equal(t, []int64{2000, 2001, 7}, w.commits(801, 2001, 7))
+	require.Equal(t, []int64{2000, 800, 7}, w.commits(omitted, 800), "the member's own rewind")
+}
+
+func TestAMapOfOffsetsFromBeforeAResetSkipsNoReplay(t *testing.T) {
+	w := newReplayWorld(t, 600, 0)
+	for offset := int64(100); offset < 600; offset += 100 {
+		require.Equal(t, []int64{offset, 0, 0}, w.commits(offset, 600, 600))
+		require.Equal(t, []int64{offset, 0, 0}, w.idle(30*time.Second))
+	}
+	w.commits(600, 600, 600) // as at the end of the whole replay
+	require.Equal(t, []int64{600, 100, 0}, w.commits(600, 100, 600))
+	require.Equal(t, []int64{600, 600, 100}, w.commits(600, 600, 100))
+	require.Equal(t, []int64{600, 600, 600}, w.commits(600, 600, 600))
+}
+
+func TestTheCommitsOfAQuickReplayCount(t *testing.T) {
+	require.Equal(t, []int64{600, 600, 600}, newReplayWorld(t, 600, 0).commits(600, 600, 600))
+
+	w := newReplayWorld(t, 600, 0)
+	w.commits(100, 600)
+	require.Equal(t, []int64{200, 600, 0}, w.commits(200), "a map would have named it again")
+	w.idle(time.Minute)
+	require.Equal(t, []int64{200, 600, 900}, w.commits(omitted, omitted, 900), "too late for a batch from before the reset")
+}
+
+func TestAHeldCommitEndsWithItsMember(t *testing.T) {
+	w := newReplayWorld(t, 400, 0)
+	w.commits(800)
+	w.leave()
+	w.Advance(2 * time.Minute)
+	require.Equal(t, []int64{0, 0, 0}, w.offsets())
+	w.rebalance(nil)
+	require.Equal(t, []int64{100, 400, 800}, w.commits(100, 400, 800))
+}

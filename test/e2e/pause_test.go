@@ -35,6 +35,7 @@ func TestAPauseSurvivesADeployAndARestart(t *testing.T) {
 	d.says(exitOK, "groups pause g --reason migration", "is paused")
 	first.Close()
 	d.awaitEmpty("g")
+	d.says(exitOK, "groups reset-offsets g --all-topics --to-offset 2 --running --execute", "stays paused")
 	d.awaitOutput("groups export --group g --to "+kafka.addr, "Kafka knows no pause")
 	require.Equal(t, exitOK, d.terminate())
 	d.launch().serving()
@@ -51,25 +52,88 @@ func TestAPauseSurvivesADeployAndARestart(t *testing.T) {
 	require.EqualValues(t, 0, nextOffset(t, next))
 }
 
-func TestAPauseKeepsThePositionOfAPartitionWithoutACommit(t *testing.T) {
-	t.Parallel()
-	_, d, kafka, _ := bothSides(t)
-	kafka.withOrders("old", "old")
-	member := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
+// readsLatest starts a member that begins at the log end and commits nothing, and returns the offset of its first record.
+func readsLatest(t *testing.T, d *node) (member *kgo.Client, began int64) {
+	t.Helper()
+	member = kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.HeartbeatInterval(100*time.Millisecond))
-	var began int64
 	lab.Await(t, func(a *lab.Attempt) {
-		produce(t, kafka.addr, "orders", 0, 1)
+		produce(t, upstreamOf(d), "orders", 0, 1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		records := member.PollRecords(ctx, 1).Records()
 		require.NotEmpty(a, records)
 		began = records[0].Offset
 	})
+	return member, began
+}
+
+func TestAPauseKeepsThePositionOfAPartitionWithoutACommit(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t)
+	kafka.withOrders("old", "old")
+	daemon.commit("g", "dead", 0)
+	member, began := readsLatest(t, d)
 	d.says(exitOK, "groups pause g", "is paused")
 	produce(t, kafka.addr, "orders", 0, 5)
 	d.says(exitOK, "groups resume g", "is not paused")
 	require.Equal(t, began, nextOffset(t, member))
+}
+
+func TestAPauseGivesNoOffsetToAGroupThatNeverCommits(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, _ := bothSides(t)
+	kafka.withOrders("old", "old")
+	member, _ := readsLatest(t, d)
+	for range 2 { // the second shows a fetch beyond the member's start
+		produce(t, kafka.addr, "orders", 0, 1)
+		require.NoError(t, member.PollFetches(testContext(t)).Err())
+	}
+	d.says(exitFailed, "groups pause g", "has never committed.*--force")
+	d.says(exitOK, "groups pause g --force", "is paused")
+	d.says(exitOK, "groups resume g", "is not paused")
+	require.Empty(t, d.group("g").Offsets)
+}
+
+func TestAPartitionThatIsAddedDuringAPauseIsReadFromItsStart(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t)
+	kafka.withOrders()
+	daemon.commitOrders(0)
+	member, _ := readsLatest(t, d)
+	d.says(exitOK, "groups pause g", "is paused")
+	_, err := kafka.UpdatePartitions(testContext(t), 2, "orders")
+	require.NoError(t, err)
+	producer := kafkaClient(t, kafka.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	require.NoError(t, producer.ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Partition: 1, Value: []byte("added")}).FirstErr())
+	d.says(exitOK, "groups resume g", "is not paused")
+	require.Len(t, d.group("g").Offsets, 2)
+	member.ForceMetadataRefresh()
+	for added := false; !added; {
+		fetches := member.PollFetches(testContext(t))
+		require.NoError(t, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { added = added || string(r.Value) == "added" })
+	}
+}
+
+func TestAPausedGroupWantsNoMoreConsumers(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, daemon := bothSides(t)
+	kafka.withOrders("a", "b", "c", "d")
+	daemon.commitOrders(0)
+	nextOffset(t, laneMember(t, d, "only"))
+	const lag = "/v1/groups/g/lag?per_consumer=1"
+	wantsMore := func(a *lab.Attempt) {
+		_, body := d.get(lag)
+		require.Regexp(a, `"wanted_consumers":[2-4]`, body)
+	}
+	lab.Await(t, wantsMore)
+	d.says(exitOK, "groups pause g", "is paused")
+	_, body := d.get(lag)
+	require.Contains(t, body, `"wanted_consumers":1,`)
+	d.awaitMetric(`group_paused\{group="g"\} 1`)
+	d.says(exitOK, "groups resume g", "is not paused")
+	lab.Await(t, wantsMore)
 }
 
 func TestAnInterruptedResetResumesItsGroup(t *testing.T) {
@@ -109,8 +173,10 @@ func TestAReplayOfRunningLanesSparesAParkedKey(t *testing.T) {
 	d.says(exitOK, "keys park g --key late", "Parked") // no member commits any more, so its record waits
 	d.says(exitOK, "groups pause g", "is paused")
 	d.awaitOutput("groups describe g", "nothing: the group is paused")
+	require.NotContains(t, d.says(exitOK, "groups describe g", "paused").stdout, "no worker subscribes")
 	d.says(exitOK, "groups resume g", "is not paused")
-	waitsFrom := d.group("g").Parked[0].Committed
+	const waitsFrom = int64(12) // the daemon advances a parked key to its first record
+	lab.Await(t, func(a *lab.Attempt) { require.Equal(a, waitsFrom, d.group("g").Parked[0].Committed) })
 	const reset = "groups reset-offsets g --all-topics --running --execute "
 	d.says(exitFailed, reset+"--to-offset 50", "add --force")
 	require.NotContains(t, d.stderr(), "reset-offsets --running", "a refused reset pauses nobody")
@@ -146,6 +212,7 @@ func TestAPauseAndKafka(t *testing.T) {
 	kafka.withOrders("a", "b")
 	kafka.commit("theirs", "orders", 1)
 	d.says(exitFailed, "groups pause theirs", "cannot pause .* Kafka")
+	require.NotContains(t, d.says(exitFailed, "groups resume nosuch", "no such group").stderr, "cannot pause")
 	r := runCommand(t, nil, "groups", "pause", "theirs", "--bootstrap", kafka.addr)
 	require.Contains(t, r.stderr, "is Kafka itself")
 	d.says(exitUsage, "groups reset-offsets g --all-topics --by-duration -1h", "not a duration")

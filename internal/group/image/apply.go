@@ -183,7 +183,7 @@ func (st *State) applyImage(r *GroupImage) {
 	im.setPositions(r.Positions)
 	im.setViewStarts(r.ViewStarts)
 	im.Order = r.Order.Clone()
-	im.Pause, im.ResetFence = r.Pause.clone(), r.ResetFence
+	im.Pause, im.ResetFence, im.Reset = r.Pause.clone(), r.ResetFence, r.Reset.clone()
 	for i := range r.Staged {
 		st.addStaged(im, r.Staged[i].Clone())
 	}
@@ -231,6 +231,7 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 		if im.IsRange() {
 			return st.resetRanges(im, r)
 		}
+		st.markReset(im, r)
 		im.ResetFence = allGenerations
 	case im.IsRange():
 		return st.applyCommitToRanges(im, r)
@@ -238,6 +239,10 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 		return Outcome{Code: code, Stale: true}
 	case im.undoesReset(&r.Precondition):
 		return Outcome{}
+	case im != nil && im.Reset != nil && !r.Reset:
+		screened := *r
+		screened.Topics = st.screenCommit(im, r.Precondition.MemberID, r.CommitTime, r.Topics)
+		r = &screened
 	}
 	if im == nil {
 		im = st.imageOf(r.Group)

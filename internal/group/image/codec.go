@@ -66,7 +66,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *LaneLevel:
 		return appendLaneLevel(append(dst, codec.Format, codec.KindLaneLevel), r)
 	case *PauseUpdate:
-		return appendPause(appendFlag(codec.AppendString(append(dst, codec.Format, codec.KindPauseUpdate), r.Group), r.Ends), &r.Pause)
+		dst = codec.AppendString(append(dst, codec.Format, codec.KindPauseUpdate), r.Group)
+		return appendPause(appendFlag(appendFlag(dst, r.Ends), r.Settles), &r.Pause)
 	case *ViewStarts:
 		return appendViewStarts(codec.AppendString(append(dst, codec.Format, codec.KindViewStarts), r.Group), r.Starts)
 	case *PositionUpdate:
@@ -244,7 +245,7 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	case codec.KindLaneLevel:
 		rec = readLaneLevel(&r)
 	case codec.KindPauseUpdate:
-		rec = &PauseUpdate{Group: r.Name(), Ends: r.flag(), Pause: readPause(&r)}
+		rec = &PauseUpdate{Group: r.Name(), Ends: r.flag(), Settles: r.flag(), Pause: readPause(&r)}
 	case codec.KindViewStarts:
 		rec = &ViewStarts{Group: r.Name(), Starts: readViewStarts(&r)}
 	case codec.KindPositionUpdate:

@@ -27,6 +27,7 @@ type Group struct {
 	Order        order.Rule  // gives the slots of its lanes, parks and progress their meaning
 	Pause        *Pause      // nil: the group is not paused; never changed, only replaced
 	ResetFence   int32       // the last generation or epoch whose commits could undo a reset during a pause; 0: there was none
+	Reset        *Reset      // nil: no member can have an offset from before a reset
 	Skips        []int64     // Unix milliseconds of the policy's skips in the hour up to its last one; never changed, only replaced
 
 	index map[string]int // member id → index in Members; nil for a small group
@@ -137,7 +138,7 @@ func (im *Group) fill(r *GroupImage) {
 	r.Positions = im.Positions
 	r.ViewStarts = im.ViewStarts
 	r.Order = im.Order
-	r.Pause, r.ResetFence = im.Pause, im.ResetFence
+	r.Pause, r.ResetFence, r.Reset = im.Pause, im.ResetFence, im.Reset
 	r.Staged = im.Staged
 	r.Skips = im.Skips
 	r.Consumers = im.Consumers

@@ -22,7 +22,7 @@ import (
 //   - A commit without a member sets the offsets of a group with members only while the group is paused, no member holds a partition, and no
 //     transaction has staged an offset. Each member therefore gets its next partition after the reset, and asks for its offset then.
 //   - From then until the generations that follow the pause, the commit of a member that holds nothing is acknowledged and dropped, and its
-//     transaction is refused. Once it holds something again, generations, epochs and leases fence its earlier commits as usual.
+//     transaction is refused. For the time after that, see pause_reset.go.
 
 // Pause says that the members of a group are to have no partitions.
 type Pause struct {
@@ -40,6 +40,8 @@ type Pause struct {
 type PauseUpdate struct {
 	Group string
 	Ends  bool
+	// Settles leaves the pause as it is, and stores the commits that a reset has held and that are due at the time Since.
+	Settles bool `json:",omitempty"`
 	Pause
 }
 
@@ -59,6 +61,8 @@ func (st *State) applyPauseUpdate(r *PauseUpdate) Outcome {
 	switch {
 	case im == nil:
 		return Outcome{Code: GroupIDNotFound, Stale: true}
+	case r.Settles:
+		st.settleReset(im, r.Since)
 	case r.Token != 0 && im.IsPaused() && im.Pause.Token != r.Token:
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	case !r.Ends:
@@ -170,6 +174,7 @@ func (st *State) resetRanges(im *Group, r *OffsetCommit) Outcome {
 			return Outcome{Code: InvalidRequest, Stale: true} // a frontier has no place for it
 		}
 	}
+	st.markReset(im, r)
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		for _, at := range t.Partitions {
@@ -190,12 +195,15 @@ func (st *State) resetRanges(im *Group, r *OffsetCommit) Outcome {
 
 var pauseSection = section{
 	tag:     11,
-	present: func(g *GroupImage) bool { return g.Pause != nil || g.ResetFence != 0 },
+	present: func(g *GroupImage) bool { return g.Pause != nil || g.ResetFence != 0 || g.Reset != nil },
 	append:  appendPauseSection,
 	read: func(r *reader, g *GroupImage) {
 		g.ResetFence = r.Int32()
 		if r.flag() {
 			g.Pause = new(readPause(r))
+		}
+		if r.flag() {
+			g.Reset = readReset(r)
 		}
 	},
 }
@@ -204,6 +212,10 @@ func appendPauseSection(dst []byte, g *GroupImage) []byte {
 	dst = appendFlag(codec.AppendVarint(dst, int64(g.ResetFence)), g.Pause != nil)
 	if g.Pause != nil {
 		dst = appendPause(dst, g.Pause)
+	}
+	dst = appendFlag(dst, g.Reset != nil)
+	if g.Reset != nil {
+		dst = appendReset(dst, g.Reset)
 	}
 	return dst
 }

@@ -18,8 +18,11 @@ func positionSamples(id TopicID, others map[string]Record) map[string]Record {
 	begun := *others["group_image"].(*GroupImage)
 	begun.ViewStarts = []ViewStart{{View: "orders.x4", ID: id, Partition: 1, Offset: 200}, {View: "orders.x4", ID: id, Partition: 2, Offset: 7, Earliest: true}}
 	return map[string]Record{
-		"pause_update":      &PauseUpdate{Group: "g", Reason: "reset", Since: 1764442800123, Token: 7, Until: 1764442815123, Assignors: []string{"own"}},
-		"pause_image":       &GroupImage{Meta: GroupMeta{Group: "g", Sequence: 3}, Pause: &Pause{Reason: "migration", Since: 1764442800123}, ResetFence: 4},
+		"pause_update": &PauseUpdate{Group: "g", Reason: "reset", Since: 1764442800123, Token: 7, Until: 1764442815123, Assignors: []string{"own"}},
+		"pause_image": &GroupImage{Meta: GroupMeta{Group: "g", Sequence: 3}, Pause: &Pause{Reason: "migration", Since: 1764442800123}, ResetFence: 4, Reset: &Reset{
+			Time: 1764442801123, Members: []string{"m"},
+			Marks: []ResetMark{{Topic: "t", Partition: 1, From: 400, To: 10, Stage: CommitHeld, Offset: 800, Metadata: "x", Sender: "m", Due: 1764442861123}},
+		}},
 		"view_starts":       &ViewStarts{Group: "g", Starts: begun.ViewStarts},
 		"view_starts_image": &begun,
 		"lane_level":        &LaneLevel{Group: "g", Sequence: 7, Topic: "orders", ID: id, Partition: 8, From: []int64{68, 70}, To: 70},

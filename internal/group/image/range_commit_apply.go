@@ -44,6 +44,7 @@ func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
+	r = st.screenVerbatim(im, r)
 	c := rangeCommitter{st: st, im: im, mb: mb, record: r, out: refusals{topics: r.Topics}}
 	for i := range r.Topics {
 		t := &r.Topics[i]

@@ -124,6 +124,7 @@ type GroupImage struct {
 	Order      order.Rule  `json:",omitzero"`
 	Pause      *Pause      `json:",omitempty"`
 	ResetFence int32       `json:",omitempty"`
+	Reset      *Reset      `json:",omitempty"`
 	Skips      []int64     `json:",omitempty"`
 }
 

@@ -80,6 +80,8 @@ func (g *Group) describeUnopened(key layout.Key, isWanted bool) event.DescribedP
 	d.Low.Offset, d.High.Offset = -1, -1
 	why := "start offset not known yet: Kafka was asked"
 	switch s := g.starts[key]; {
+	case g.Image.IsPaused():
+		why = pausedReason
 	case !isWanted:
 		why = "no worker subscribes to it"
 	case s != nil && s.none:
@@ -229,6 +231,8 @@ func (g *Group) reasonOf(pi *image.PartitionImage, d *event.DescribedRange, to k
 	switch {
 	case !planned:
 		return "its topic is not known, or was created anew"
+	case d.State == event.RangeFree && g.Image.IsPaused():
+		return pausedReason
 	case d.State == event.RangeFree && h != nil && pi.Owners.Len() == 0:
 		return "kept for a plain member, who takes it when it joins again"
 	case d.State == event.RangeFree && h != nil:

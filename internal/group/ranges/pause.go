@@ -6,6 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 )
 
+const pausedReason = "the group is paused"
+
 // followPause makes the group plan again if an operator has paused or resumed it.
 func (g *Group) followPause() {
 	if g.paused != g.Image.IsPaused() {

@@ -74,6 +74,9 @@ func (svc *Service) storePause(ctx context.Context, req *pauseRequest) (*lanecon
 	case c == nil:
 		return send(event.ReadPause)
 	case !c.Paused:
+		if c.Token == 0 { // a command's pause is too brief to matter, and it has no time to spare
+			svc.cfg.Homes.Driver().CommitAdded(ctx, req.Group)
+		}
 		return send(event.EndPause)
 	case c.Renew:
 		return send(event.RenewPause)
