@@ -105,7 +105,8 @@ func (st *State) markReset(im *Group, r *OffsetCommit) {
 				}
 				old.Stage = markEnded
 			}
-			if m.From = from; committed && m.To >= 0 && m.From != m.To {
+			m.From = from
+			if committed && m.To >= 0 && m.From != m.To {
 				next.Marks = append(next.Marks, m)
 			}
 		}
