@@ -169,13 +169,14 @@ func TestAReplayOfRunningLanesSparesAParkedKey(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--topics", "orders:1")
 	splitUnevenly(t, d, "--no-merge")
-	require.NoError(t, kafkaClient(t, upstreamOf(d)).ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Key: []byte("late")}).FirstErr())
-	d.says(exitOK, "keys park g --key late", "Parked") // no member commits any more, so its record waits
+	// A new record waits whichever lane is ahead.
+	require.NoError(t, kafkaClient(t, upstreamOf(d)).ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Key: []byte("bad")}).FirstErr())
+	d.says(exitOK, "keys park g --partition 0 --offset 210", "Parked")
 	d.says(exitOK, "groups pause g", "is paused")
 	d.awaitOutput("groups describe g", "nothing: the group is paused")
 	require.NotContains(t, d.says(exitOK, "groups describe g", "paused").stdout, "no worker subscribes")
 	d.says(exitOK, "groups resume g", "is not paused")
-	const waitsFrom = int64(12) // the daemon advances a parked key to its first record
+	const waitsFrom = int64(210) // the daemon advances a parked key to its first record
 	lab.Await(t, func(a *lab.Attempt) { require.Equal(a, waitsFrom, d.group("g").Parked[0].Committed) })
 	const reset = "groups reset-offsets g --all-topics --running --execute "
 	d.says(exitFailed, reset+"--to-offset 50", "add --force")
