@@ -135,7 +135,7 @@ var (
 	warningLine = regexp.MustCompile(`(?mi)^(\S+)\t(?:warn|error)\t([^{\n]*).*$`)
 	groupField  = regexp.MustCompile(`"group": "([^"]*)"`)
 	// ofSteps matches the warnings that steps cause: members die, keys are parked and skipped, and the topic of a view grows.
-	ofSteps = regexp.MustCompile(`member expired|member fenced|parked|a member waits at Kafka|a view has grown`)
+	ofSteps = regexp.MustCompile(`member expired|member fenced|parked|a member waits at Kafka|a view has grown|group paused|group resumed|reset repeats committed records`)
 	// ofRewinds matches those that are true only if an operator has accepted repeats.
 	ofRewinds = regexp.MustCompile(`lanes merged at their lowest offset`)
 )
