@@ -60,7 +60,7 @@ func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 		for i := range im.Members {
 			im.Members[i].Assignment = nil
 		}
-	case len(im.Members) > 0 && im.MemberIndex(im.Leader) < 0:
+	case len(im.Members) > 0 && im.Leader != PausedLeader && im.MemberIndex(im.Leader) < 0:
 		im.Leader = im.Members[0].MemberID
 		fallthrough
 	default:
