@@ -122,7 +122,7 @@ func (pl *Planner) inheritChallenges() {
 			pl.challenges.noteTopic(pi.Topic)
 			pl.challenges.told[layout.KeyOf(pi)] = h.Offset
 			c := &challenge{phase: abandoned, client: image.Client(h.Clients[0]), chosen: h.Offset, asked: true}
-			if pi.Lanes != nil || pi.Owners.Len() == 0 {
+			if pi.Lanes != nil || !pl.group.Image.Ranges.PlainHolds(pi) { // workers may have their ranges already
 				c.inheritEnding(pl)
 			}
 			if !plant.ChallengeForgotten {
