@@ -83,7 +83,7 @@ func (g *Group) HasFetched(clientID string) bool {
 
 // IsConnected reports whether a connection was open at the last look that may have fetched for a member.
 func (g *Group) IsConnected(memberID string) bool {
-	return slices.ContainsFunc(g.held, func(h *holding) bool { return h.member.id == memberID && h.Fetched && !h.Closed })
+	return slices.ContainsFunc(g.held, func(h *holding) bool { return h.member.id == memberID && h.connected })
 }
 
 // LastOwner returns the id of the member that was the last to hold a whole partition; "" if it has left, or is not known.

@@ -74,12 +74,13 @@ type holding struct {
 	generation int32
 	sequence   uint64 // of the last image that had it
 
-	queued   fetchedBy
-	timing   timing
-	kept     bool // the member was also its last owner, and may have kept its position
-	judged   bool
-	told     bool // the member has got its offset from OffsetFetch
-	withheld bool // it is a whole partition that was granted under a hold
+	queued    fetchedBy
+	timing    timing
+	kept      bool // the member was also its last owner, and may have kept its position
+	judged    bool
+	told      bool // the member has got its offset from OffsetFetch
+	connected bool // at the last look
+	withheld  bool // it is a whole partition that was granted under a hold
 	// The lowest and the highest of the committed offset at the grant and those that OffsetFetch has returned since.
 	low  keyrange.Position
 	high int64

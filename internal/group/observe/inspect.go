@@ -122,6 +122,7 @@ func (g *Group) Take(in *event.Inspection) (accessChanged bool) {
 func (g *Group) takeReading(h *holding, found *event.Holding, askedAt time.Duration) {
 	h.Idle = min(found.Idle, askedAt-h.GrantedAt)
 	h.DaemonGone = found.DaemonGone
+	h.connected = found.Fetched && !found.Closed // a daemon that has restarted knows of neither
 	h.member.fetches = h.member.fetches || found.Fetched || found.Own
 	if found.Fetched {
 		h.Fetched, h.Last = true, found.Last
