@@ -71,6 +71,9 @@ func (g *Group) mirror() {
 	if g.imageSequence == im.Sequence && g.workers != nil {
 		return
 	}
+	if g.lanes != nil && g.Leader.Config.Lanes.Inspects { // a record that was reported as failed has been shown to nobody
+		g.Observed.Changed(g.Leader.Durable, im, true, g.Leader.Now)
+	}
 	g.imageSequence = im.Sequence
 	g.version++
 	g.State = kind.StateStable
