@@ -11,7 +11,7 @@ import (
 // update holds the requests and effects of the RangeUpdate in flight.
 type update struct {
 	joins          []*joining
-	gaveUp         map[string][]layout.Key // by member: the partitions that an eager member gave up
+	gaveUp         map[string][]layout.Key // by member: the partitions and lane numbers that an eager member gave up
 	leaves         []*leaving
 	timedOut       []*member // members whose session or rebalance timeout has expired
 	syncs          []syncing

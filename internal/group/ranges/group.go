@@ -57,7 +57,8 @@ type Group struct {
 	logs      map[layout.Key]*logState // log start and end offsets
 	sweepAt   time.Duration            // when the grant times of former leases are next dropped
 	handovers map[layout.Key]*handover
-	backoff   map[layout.Key]time.Duration // until when a hand-over that timed out is not tried again
+	grantees  map[layout.Key]keyrange.Worker // by partition or lane number: who was last granted it, or has given it up
+	backoff   map[layout.Key]time.Duration   // until when a hand-over that timed out is not tried again
 	hot       map[hotKey]*hotSlot
 	carves    map[layout.Key][]uint32  // slots that get a range of their own at their owner's next sync
 	late      map[layout.Key]bool      // partitions with a drain that was reported as late

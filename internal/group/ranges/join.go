@@ -270,6 +270,9 @@ func (g *Group) answerJoined(in *joining, had []layout.Key) {
 	}
 	mb.RejoinDemanded = false
 	mb.gaveUp = had
+	for _, key := range had {
+		g.grantees[key] = mb.Workers[0].Number
+	}
 	mb.declared = mb.declared[:0]
 	if in.Range != nil {
 		for _, w := range in.Range.Workers {

@@ -179,6 +179,8 @@ func (c *composer) omittedLanes(by map[keyrange.Worker]*rejoining, pi *image.Par
 			continue
 		case !in.consumer && in.Subscription.Cooperative && (owner.Lease > re.before.Applied || owns(in.Subscription.Owned, layout.NewKey(key.Topic, key.ID, n))):
 			continue
+		case !in.consumer && !in.Subscription.Cooperative:
+			c.gaveUp[in.id] = append(c.gaveUp[in.id], layout.NewKey(key.Topic, key.ID, n))
 		}
 		c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeFree, key, r, owner.Worker, 0))
 	}

@@ -23,6 +23,7 @@ func New(base *kind.Group) *Group {
 		sizes:     make(map[layout.Key]int32),
 		logs:      make(map[layout.Key]*logState),
 		handovers: make(map[layout.Key]*handover),
+		grantees:  make(map[layout.Key]keyrange.Worker),
 		backoff:   make(map[layout.Key]time.Duration),
 		hot:       make(map[hotKey]*hotSlot),
 		carves:    make(map[layout.Key][]uint32),

@@ -26,7 +26,7 @@ type member struct {
 	reset    keyrange.Reset
 	resetAge int64        // milliseconds
 	declared []string     // worker-ids of its last join, even if another member has claimed them since
-	gaveUp   []layout.Key // partitions that an eager member gave up with its join and may get back with its sync
+	gaveUp   []layout.Key // partitions and lane numbers that an eager member gave up with its join and may get back with its sync
 
 	resend   bool // a member of the consumer protocol may not know its assignment
 	reported kind.Reported

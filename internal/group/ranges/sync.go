@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/group/lanes"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -299,12 +300,32 @@ func (c *composer) grant(st *syncState, key layout.Key, r keyrange.Range, to key
 	if listsAny(st.mb.listed[heldKey{key.Topic, key.Partition}], key, r) {
 		return // it would take the grant for a renewed lease, and go on beyond a lowered frontier
 	}
+	if !c.g.passOn(st.mb, key, r, to) {
+		st.stale = true
+		return
+	}
 	c.r.Changes = append(c.r.Changes, layout.ChangeOf(image.ChangeGrant, key, r, to, 0))
 	c.fl.counts.granted++
 	if st.mb.Profile != nil && c.g.lanes != nil {
 		st.takes = true
 	}
 	st.changed, st.leased = true, true
+}
+
+// passOn notes the next owner of a range, or reports that the member first needs an assignment without it. An eager member such as
+// kafka-python keeps its position in a number that it gets back in the same rebalance, so it would repeat what another has read meanwhile.
+func (g *Group) passOn(mb *member, key layout.Key, r keyrange.Range, to keyrange.Worker) bool {
+	number := key
+	if mb.Plain {
+		if n, ok := lanes.NumberOf(g.Group, key, r); ok {
+			number.Partition = n
+		}
+	}
+	if g.grantees[number] != to && slices.Contains(mb.gaveUp, number) {
+		return false
+	}
+	g.grantees[key], g.grantees[number] = to, to
+	return true
 }
 
 // renewLeases gives new leases to the members that sync: for ranges that return to them, for the ranges of a replaced static member, for a
