@@ -146,6 +146,9 @@ func (m *member) observe(now, elapsed time.Duration, of Member, r reading) {
 	done := 0.0
 	for i, c := range m.cursors {
 		done += c.log.Profile.Count(c.r, c.next, r.cursors[i].next)
+		if r.cursors[i].late { // if it has gone back, as after a reset, it would show no progress up to its former offset
+			m.cursors[i].next = min(c.next, r.cursors[i].next)
+		}
 	}
 	moved := of.CommittedAt > m.at && done > 0
 	if moved {
