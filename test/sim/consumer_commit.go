@@ -167,11 +167,22 @@ func (m *consumer) committed(r *event.CommitResult, due []*numbered, offsets []i
 			h.refusable = l.lately(l.classicAt)
 			continue
 		}
+		if h.meetsInheritedChallenge() {
+			h.told, h.refusable = offsets[i], true
+			continue
+		}
 		if h.told = offsets[i]; slices.Contains(m.held, h) && m.w.oracle.excused(m.process) == "" && !h.mayBeGivenUp() {
 			h.stored = h.storedOf(offsets[i])
 		}
 	}
 	return code
+}
+
+// meetsInheritedChallenge tells whether the leader has changed since the consumer got a whole partition that has the hold of a challenge. The
+// new one cannot know that the consumer was not told the chosen offset, and drops its commit.
+func (h *numbered) meetsInheritedChallenge() bool {
+	l, p := h.of.w.lanes, h.means.part
+	return h.of.judged() && !h.means.isLane() && h.takenAt <= l.electedAt && l.tables.ByID(h.topic.id).ChallengeOf(groupName, p.number) != nil
 }
 
 // storedOf returns how far the group has got by a commit that was acknowledged. That of a member which has sought forward may be dropped.

@@ -29,6 +29,21 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"the chosen offset is committed after the challenge":  5340201999838139698,
 		"a finding of commit metadata outlasts its watch":     15742091366295885698,
 		"the clock is set back during a command's pause":      3243135306844707589,
+		"a paused group that has had lanes is restored":       17393929028521364589,
+		"a paused group that has had workers is restored":     13643588161099383910,
+		"a group that has failed its challenge is resumed":    18098049628917343095,
+		"the daemons forget the connection of a dead member":  13551967701743738112,
+		"a release for a challenge is reported as failed":     6550380506022368850,
+		"a removed member commits a lane in a transaction":    1879927530703943056,
+		"a new leader finds workers beside a straggler":       4802426627905750261,
+		"a new leader drops the commit of a kept position":    2034631373981712626,
+		"a partition leaves and returns within one SyncGroup": 3838814828280203091,
+		"a new leader finds the hold of a dropped challenge":  6578154555885823508,
+		"a member resumes after a secured position":           4563012488876671226,
+		"uneven lanes are taken back from a member":           7350601135232490166,
+		"a burst is taken for a member's progress":            10744380203791852064,
+		"a member that resumes after its commit begins at 0":  2181561058323877219,
+		"a removed member commits after a chosen offset":      6132092304837416937,
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, failure := Play(WalkLanes(seed))

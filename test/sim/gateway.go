@@ -98,6 +98,7 @@ func (d *daemon) goDown(down time.Duration, left []mark.Run) {
 func (l *laneWorld) elected() {
 	if l != nil {
 		l.marksLost = l.marksLost || l.someDaemonIsGone() || l.w.ep.Setting.Lanes.LastProcessed
+		l.electedAt = l.w.now
 	}
 }
 

@@ -67,6 +67,7 @@ type laneWorld struct {
 	wasByWork bool
 	byWork    bool // shares may follow the work instead of the slots
 
+	electedAt  time.Duration
 	rateFreeAt time.Duration // until then the last response has used up the rate
 
 	deliveries

@@ -56,6 +56,9 @@ func (c *cursorLoop) fillHolding(group string, q *event.Holding) {
 		if from, to := q.GapOffsets(); from < to && h.hasRival() { // the fetch may be that of the other group
 			q.FirstKnown = false
 		}
+		if h.told == 0 && m.commitsLastProcessed() { // a real one would begin at 1; see [numbered.begin]
+			q.FirstKnown = false
+		}
 		q.FromStart = h.told < 0 && !c.w.ep.Setting.Lanes.Latest
 	}
 	if !q.Own {

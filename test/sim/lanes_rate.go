@@ -16,7 +16,7 @@ import (
 func withRate(ep *Episode) *Episode {
 	d := newDice(ep.Seed, 104)
 	_, p := startLanes(ep.Seed)
-	if !d.chance(200) || ep.has(OpStartRange) || !slices.Contains(names(laneProfiles), p.name) {
+	if !d.chance(330) || !isSteered(ep.Seed) || ep.has(OpStartRange) || !slices.Contains(names(laneProfiles), p.name) {
 		return ep
 	}
 	ep.Setting.Lanes.MaxRate = int32(10 + d.below(40))

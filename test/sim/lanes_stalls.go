@@ -63,6 +63,13 @@ func (l *laneWorld) fellBack(n event.Notice) {
 	l.w.stats.add(FellBack)
 }
 
+// fallsBackUnfetched tells whether the group loses its lanes because a member does not fetch them. No hold can level those.
+func (l *laneWorld) fallsBackUnfetched() bool {
+	return l.w.ep.Setting.Lanes.NoFetches > 0 && slices.ContainsFunc(l.w.cluster.observer.Image().LaneTrust(groupName).Kept, func(k trust.Kept) bool {
+		return k.Kind != lane.Warning && k.Cause == lane.CauseUnfetched
+	})
+}
+
 func (l *laneWorld) hasWarning(cause lane.Cause) bool {
 	return slices.ContainsFunc(l.w.cluster.observer.Image().LaneTrust(groupName).Kept, func(k trust.Kept) bool {
 		return k.Kind == lane.Warning && k.Cause == cause

@@ -60,7 +60,8 @@ func (h *numbered) noteCommit(offset int64) {
 	}
 	v := &h.means.part.view.challengeView
 	v.believed = slices.DeleteFunc(v.believed, func(o int64) bool { return o == offset })
-	if h.challenged {
+	// A member that was removed may be served from that offset on, and nothing fences a transaction that names no member.
+	if unfenced := h.of.producer != nil && h.of.has(TraitAnonymous) && h.outOfStep(); h.challenged && !unfenced {
 		v.believed = append(v.believed, offset)
 		h.of.w.stats.add(ChallengeCommitted)
 	}

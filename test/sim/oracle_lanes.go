@@ -57,7 +57,7 @@ func (l *laneWorld) followPartition(p *partition) {
 		lanes = len(v.image.Lanes.Starts)
 	}
 	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.hasSkipped() || l.onlyOutsiders(p.topic) || l.deniedTo > 0 && w.now < l.deniedTo+noticeChange)
-	mustMerge = mustMerge || v.lanes > 0 && l.reordersUnlevelled()
+	mustMerge = mustMerge || v.lanes > 0 && (l.reordersUnlevelled() || l.fallsBackUnfetched())
 	v.mustMerge, v.mayMerge = v.mustMerge || mustMerge, v.mayMerge || l.mode() != lane.NoMerge
 	switch {
 	case v.lanes == 0 && lanes > 0:

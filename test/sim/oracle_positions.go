@@ -200,6 +200,7 @@ func (o *oracle) checkStart(h *numbered, told int64) {
 	case !w.ep.Setting.Lanes.Latest:
 	case told >= 0 && h.next > told && p.view.firstCommit == 0:
 		h.means.skip(min(h.next, p.end())) // it resumes after a secured position: a case of docs/reference/losses.md
+		h.means.waive(told, min(h.next, p.end()))
 	case told >= 0 && !h.means.isLane():
 		o.checkInLog(p, told, p.startAt(h.takenAt-2*w.ep.Setting.LogCheck), h.of.String())
 	case told < 0 && begun > 0 && !w.lanes.kafkaReassigns(begun):

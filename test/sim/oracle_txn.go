@@ -50,7 +50,7 @@ func (o *oracle) published(t *transaction) {
 		switch first := rec.publisher; {
 		case first == nil:
 			o.w.stats.add(RecordPublished)
-		case o.w.lanes != nil && o.w.ep.Setting.Lanes.Traits&TraitAnonymous != 0 && o.w.lanes.faultsEnd > 0: // nothing fences such a member
+		case o.unfenced():
 			o.w.stats.add(ExplainedRepeat)
 		case rec.repeatable || o.w.unknowable(first) || t.misnamed:
 			o.w.stats.add(ExplainedRepeat)
@@ -61,6 +61,11 @@ func (o *oracle) published(t *transaction) {
 		rec.key.settle()
 		p.dropNull(rec.key)
 	}
+}
+
+// unfenced tells whether a consumer that names no member in its transactions may have been removed. Nothing fences such a member.
+func (o *oracle) unfenced() bool {
+	return o.w.lanes != nil && o.w.ep.Setting.Lanes.Traits&TraitAnonymous != 0 && o.w.lanes.faultsEnd > 0
 }
 
 // mayRepeat takes back the promise of exactly-once for the offsets in [from, to).
@@ -189,6 +194,9 @@ func (o *oracle) laterCommitWins(p *partition, counting []stagedCommit) {
 		default:
 			exact, raised = false, append(raised, c.Entries...)
 			want = p.beforeAdvances(c.Entries, want)
+			for i := 0; o.unfenced() && i < len(c.Entries); i++ { // as on Kafka, the later commit of a removed member wins
+				want = min(want, c.Entries[i].Position.Offset)
+			}
 		}
 	}
 	got, _ := o.offset(p)

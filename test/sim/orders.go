@@ -14,6 +14,8 @@ import (
 // The operator changes the judged group's rule of order. A key of the model stands for whatever the rule keeps in order, and gets another
 // slot with each rule. So progress that stayed with its slot would pass records that nobody has processed.
 
+const ordersWorld = "orders"
+
 const orderFields = lane.FieldOrderBy | lane.FieldKeyless
 
 // orders has the choices of OpOrder. Workers accept only the first two.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -193,5 +194,12 @@ func (w *world) parksAlwaysHold() bool {
 	s := &w.ep.Setting
 	switches := slices.DeleteFunc(slices.Clone(w.ep.Ops), func(o Op) bool { return o.Kind != OpSwitch })
 	return s.Lanes.On && !s.Lanes.StaleEpochs && !s.Lanes.NoCommits && s.Lanes.NoFetches == 0 && len(switches) <= 1 && w.lanes.mode().Enabled() &&
-		!w.ep.has(OpProduce, OpDeny, OpDiverge, OpRewind, OpStartRange, OpRenew, OpSeek) && s.Lanes.Seeking == SeeksNever
+		!w.ep.has(OpProduce, OpDeny, OpDiverge, OpRewind, OpStartRange, OpRenew, OpSeek) && s.Lanes.Seeking == SeeksNever && !w.failedChallenge()
+}
+
+// failedChallenge tells whether the group's consumers resume after their commit, were found out, and have no --force.
+func (w *world) failedChallenge() bool {
+	st := w.cluster.observer.Image()
+	memory := st.LaneTrust(groupName)
+	return w.ep.Setting.Lanes.LastProcessed && memory.KeptFor(lane.CauseFirstFetch) != nil && !st.LaneSwitch(groupName).Force
 }

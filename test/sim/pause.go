@@ -17,7 +17,7 @@ const pausesWorld = "pauses"
 func hasPauses(seed uint64) bool {
 	_, p := startLanes(seed)
 	return (p == &laneOperators || slices.ContainsFunc(laneProfiles, func(o profile) bool { return o.name == p.name })) &&
-		!hasProbes(seed) && newDice(seed, 91).chance(150)
+		isSteered(seed) && !hasProbes(seed) && newDice(seed, 91).chance(250)
 }
 
 // withPauses adds pauses to an episode, by dice of their own. Only the world of operators has an oracle for resets.

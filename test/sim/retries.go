@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-// In half of the episodes of lanes with parks or probes, the group has a policy for bad records. Only a bad record may be blamed, and the
+// In some episodes of lanes with parks or probes, the group has a policy for bad records. Only a bad record may be blamed, and the
 // leader then asks for its skip, late or twice.
 
 // retriesWorld selects those episodes for a run.
@@ -17,7 +17,7 @@ const retriesWorld = "retries"
 const deadLetterTopic = "dead"
 
 func hasRetries(seed uint64) bool {
-	return (hasParks(seed) || hasProbes(seed)) && newDice(seed, 64).chance(500)
+	return isSteered(seed) && (hasParks(seed) || hasProbes(seed)) && newDice(seed, 64).chance(750)
 }
 
 func withRetries(ep *Episode) *Episode {

@@ -40,7 +40,7 @@ var laneProfiles = []profile{
 		s.Seats, s.Busy = s.Partitions+1+d.below(2), true
 	}},
 	{name: "switch", pace: 700 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpSwitch: 40, OpOrder: 8, OpDeny: 5})},
-	{name: "orders", pace: 1200 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpOrder: 25, OpBurst: 10, OpCrash: 5})},
+	{name: ordersWorld, pace: 1200 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpOrder: 25, OpBurst: 10, OpCrash: 5})},
 	{name: "scope", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpProduce: 10, OpCrash: 10}), shape: func(d dice, s *Setting) {
 		s.Lanes.Clients = 3 + d.below(10)
 	}},
@@ -105,8 +105,25 @@ func startLanes(seed uint64) (dice, *profile) {
 	if newDice(seed, 12).chance(30) {
 		return d, &workProfile
 	}
-	return d, &laneProfiles[d.below(len(laneProfiles))]
+	if isSteered(seed) {
+		return d, &laneProfiles[d.below(len(laneProfiles))]
+	}
+	return d, &unsteeredProfiles[d.below(len(unsteeredProfiles))]
 }
+
+// isSteered reports whether an episode may have changes of order, pauses, a rate limit and retries. The number of its dice is one by which
+// the episodes of TestRareEpisodesOfLanes keep the steps with which they have failed.
+func isSteered(seed uint64) bool { return newDice(seed, 119061323).chance(600) }
+
+// unsteeredProfiles are [laneProfiles] without changes of order.
+var unsteeredProfiles = func() (all []profile) {
+	for _, p := range laneProfiles {
+		if p.weights[OpOrder] = 0; p.name != ordersWorld {
+			all = append(all, p)
+		}
+	}
+	return all
+}()
 
 // LaneProfiles returns the names of the worlds of lanes.
 func LaneProfiles() []string {

@@ -50,10 +50,10 @@ func walkOperators(seed uint64, d dice, setting Setting) *Episode {
 		if d.chance(400) { // any later rebalance is the coordinator's own
 			s.now += 2*setting.Session + setting.Rebalance
 		}
-		s.addSome(&whileRunning, 3*time.Second)
+		s.addSome(whileRunning, 3*time.Second)
 		s.add(OpStop, 3*time.Second)
 		s.now += d.between(0, 2*setting.Session)
-		s.addSome(&whileStopped, time.Second)
+		s.addSome(whileStopped, time.Second)
 		s.now += d.between(0, []time.Duration{0, offsetsRetention / 2, 2 * offsetsRetention}[d.below(3)])
 	}
 	s.startMembers()
@@ -84,13 +84,16 @@ func (s *schedule) startMembers() {
 	}
 }
 
-func (s *schedule) addSome(of *weights, pace time.Duration) {
+func (s *schedule) addSome(of weights, pace time.Duration) {
+	if !isSteered(s.Seed) {
+		of[OpOrder] = 0
+	}
 	total := 0
 	for _, w := range of {
 		total += w
 	}
 	for range 2 + s.dice.below(8) {
-		if kind := draw(s.dice, of, total); kind != OpSwitch || s.Setting.Lanes.On {
+		if kind := draw(s.dice, &of, total); kind != OpSwitch || s.Setting.Lanes.On {
 			s.add(kind, pace)
 		}
 	}
