@@ -108,6 +108,8 @@ func (l *laneWorld) endProbes(then func()) {
 	var look func()
 	look = func() {
 		switch why := l.unblamed(); {
+		case why == "" && w.now < began+retriedWithin && l.retriesBadRecord():
+			w.after(time.Second, look)
 		case why == "" && w.now >= l.outageTo:
 			l.mended = true
 			then()

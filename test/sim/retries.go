@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
@@ -15,6 +16,9 @@ import (
 const retriesWorld = "retries"
 
 const deadLetterTopic = "dead"
+
+// retriedWithin is how long the consumers may stay unmended, so that a bad record gets all its attempts.
+const retriedWithin = 2 * time.Minute
 
 func hasRetries(seed uint64) bool {
 	return isSteered(seed) && (hasParks(seed) || hasProbes(seed)) && newDice(seed, 64).chance(750)
@@ -37,6 +41,11 @@ func (l *laneWorld) policy() (policy lane.Retries) {
 		}
 	}
 	return policy
+}
+
+// retriesBadRecord tells whether the policy has a key that a probe has parked.
+func (l *laneWorld) retriesBadRecord() bool {
+	return l.w.ep.Setting.Lanes.Retries && slices.ContainsFunc(l.w.parked(), func(s image.ParkedSlot) bool { return s.Cause == image.ParkedByProbe })
 }
 
 // judgeAttempts judges the blame of the retries, and acts on it.
