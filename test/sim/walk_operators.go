@@ -85,7 +85,7 @@ func (s *schedule) startMembers() {
 }
 
 func (s *schedule) addSome(of weights, pace time.Duration) {
-	if !isSteered(s.Seed) {
+	if !s.Setting.Lanes.On || !isSteered(s.Seed) {
 		of[OpOrder] = 0
 	}
 	total := 0
