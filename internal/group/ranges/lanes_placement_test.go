@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
+	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
@@ -20,6 +22,11 @@ type placedWorld struct {
 func newPlacedWorld(t *testing.T, placement lane.Placement) *placedWorld {
 	t.Helper()
 	w := &placedWorld{lookWorld: newLookWorld(t, application{}), placement: placement}
+	w.answerAndGrow()
+	return w
+}
+
+func (w *placedWorld) answerAndGrow() {
 	w.search = func(b *event.Backlog) {
 		w.findBacklog(b)
 		if b.WantsPlacement {
@@ -29,7 +36,6 @@ func newPlacedWorld(t *testing.T, placement lane.Placement) *placedWorld {
 	}
 	w.begin()
 	w.grow(3, w.app)
-	return w
 }
 
 func (w *placedWorld) requireRefused() {
@@ -88,4 +94,37 @@ func TestAKeyCanBeParkedInAChosenPartition(t *testing.T) {
 	w.run(45 * time.Second)
 	w.requireRefused()
 	require.Zero(t, w.finish())
+}
+
+func TestAGroupWithWorkersIsNotSampled(t *testing.T) {
+	w := newPlacedWorld(t, lane.Chosen)
+	w.requireRefused()
+	w.worker("a").rejoin()
+	w.run(time.Second)
+	w.asked = 0
+	w.run(15 * time.Second)
+	require.NotContains(t, w.notes(), "partitioner")
+	require.Zero(t, w.asked)
+}
+
+func TestLanesFromBeforeTheUpgradeAreNotSampled(t *testing.T) {
+	for _, bySetting := range []bool{false, true} {
+		reached := version.V1
+		old := newLaneWorld(t, func(c *group.Config) { // as v0.5.0, it inspects nothing
+			c.ClusterVersion = func() version.Version { return reached }
+			c.Lanes.Groups = func(string) bool { return bySetting }
+		})
+		w := &placedWorld{placement: lane.Chosen, lookWorld: &lookWorld{watchdogWorld: &watchdogWorld{laneWorld: old, app: &application{}}}}
+		w.inspect = w.answerInspection
+		if bySetting {
+			w.setMode(lane.Default)
+		}
+		w.answerAndGrow()
+		require.True(t, w.isSplit())
+		reached, awake(w.Leader).Leader.Config.Lanes.Inspects = version.V2, true
+		w.run(time.Minute)
+		require.Zero(t, w.asked)
+		require.NotContains(t, w.notes(), "partitioner")
+		require.Equal(t, 4, w.working())
+	}
 }

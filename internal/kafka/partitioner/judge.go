@@ -19,8 +19,9 @@ const (
 	// MaxKeys bounds the keys of one partition.
 	MaxKeys = 1024
 
-	// minStrays keeps a few records that were sent by hand from deciding.
-	minStrays = 8
+	// A verdict needs minStrays, or one with steadyRecords, so that a few records which were sent by hand do not decide.
+	minStrays     = 8
+	steadyRecords = 32
 	// A verdict needs at least one key in foreignShare to be placed otherwise.
 	foreignShare = 4
 	// independent counts the hashes that agree only by chance. The two of FNV-1a agree on every second key, and always among 2 partitions.
@@ -29,8 +30,8 @@ const (
 	unlikely = 1e-6
 )
 
-// Keys has the different keys of some records of one partition, as hashes. The zero value has none.
-type Keys struct{ set map[Hashes]struct{} }
+// Keys has the different keys of some records of one partition, as hashes, and counts the records of each. The zero value has none.
+type Keys struct{ set map[Hashes]int }
 
 // Add ignores a null key, and an empty one, which librdkafka spreads too.
 func (k *Keys) Add(key []byte) {
@@ -38,20 +39,21 @@ func (k *Keys) Add(key []byte) {
 		return
 	}
 	if k.set == nil {
-		k.set = make(map[Hashes]struct{})
+		k.set = make(map[Hashes]int)
 	}
-	k.set[HashesOf(key)] = struct{}{}
+	k.set[HashesOf(key)]++
 }
 
 // Evidence is what the keys of a topic say about its producers.
 type Evidence struct {
 	Strays   int     // the keys that no standard partitioner explains
+	Steady   bool    // one of them has many records
 	ByChance float64 // the strays to expect if all keys were placed otherwise
 }
 
 // Custom reports whether the keys contradict every standard partitioner.
 func (e Evidence) Custom() bool {
-	return e.Strays >= minStrays && foreignShare*float64(e.Strays) >= e.ByChance
+	return (e.Strays >= minStrays || e.Steady) && foreignShare*float64(e.Strays) >= e.ByChance
 }
 
 // Ample reports whether there are so many keys that more would hardly change [Evidence.Custom].
@@ -73,9 +75,10 @@ func Judge(partitions []Keys, written int32) (e Evidence) {
 	most := int32(min(float64(len(partitions)), float64(written)*math.Pow(unlikely, -foreignShare/float64(keys))))
 	for _, p := range judged {
 		e.ByChance += float64(len(partitions[p].set)) * math.Pow(float64(p)/float64(most), independent)
-		for h := range partitions[p].set {
+		for h, records := range partitions[p].set {
 			if !h.explains(p, most) {
 				e.Strays++
+				e.Steady = e.Steady || records >= steadyRecords
 			}
 		}
 	}

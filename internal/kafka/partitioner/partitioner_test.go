@@ -84,6 +84,36 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+// The key is the type of an event, so a topic has only five.
+func TestFewKeysWithManyRecords(t *testing.T) {
+	custom := func(n int32, records int, place func(key []byte, record int) int32) bool {
+		partitions := make([]Keys, n)
+		for _, key := range []string{"created", "paid", "shipped", "cancelled", "refunded"} {
+			for i := range records {
+				partitions[place([]byte(key), i)].Add([]byte(key))
+			}
+		}
+		return Judge(partitions, n).Custom()
+	}
+	for _, n := range []int32{4, 6, 12} {
+		byCustomer := func(_ []byte, record int) int32 { return int32(record) % n }
+		require.True(t, custom(n, 100*int(n), byCustomer), n)
+		require.False(t, custom(n, 2000, func(key []byte, record int) int32 {
+			return HashesOf(key).Partition(Standard(record)%count, 1+int32(record/100)%n)
+		}), "all libraries and all counts")
+	}
+	require.False(t, custom(4, 8, func(_ []byte, record int) int32 { return int32(record) % 4 }), "a few records by hand")
+}
+
+func TestAHeartbeatInEachPartitionIsNoChoiceOfTheProducers(t *testing.T) {
+	tp := &topic{random: rand.New(rand.NewPCG(1, 1)), partitions: make([]Keys, 12)}
+	tp.standard(2000, Murmur2, 12)
+	for i := range 12 * 500 {
+		tp.partitions[i%12].Add([]byte("heartbeat"))
+	}
+	require.False(t, Judge(tp.partitions, tp.written).Custom())
+}
+
 func TestKeysThatProveNothing(t *testing.T) {
 	one := &topic{random: rand.New(rand.NewPCG(1, 1)), partitions: make([]Keys, 1)}
 	one.custom(1000, 1)
