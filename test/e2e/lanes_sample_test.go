@@ -73,3 +73,33 @@ func TestASampleIsBoundedAndSurvivesAGrowth(t *testing.T) {
 	writeEvents(t, d, 60, 400_000)
 	d.says(exitOK, "lanes check g", `^sample: \d+ of the [12]?\d newest`)
 }
+
+// The producer has begun to set the header while the group was behind.
+func TestAnOrderByAHeaderWaitsForTheRecordsWithoutIt(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "--topics", "orders:1")
+	records := make([]*kgo.Record, 3000)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: "orders", Key: []byte("tenant")}
+		if i >= 1500 {
+			records[i].Headers = []kgo.RecordHeader{{Key: "invoice", Value: fmt.Append(nil, i%40)}}
+		}
+	}
+	require.NoError(t, kafkaClient(t, upstreamOf(d)).ProduceSync(testContext(t), records...).FirstErr())
+	commit := func(group string, offset int64) {
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, offset, -1)
+		require.NoError(t, kadm.NewClient(kafkaClient(t, d.Bootstrap)).CommitAllOffsets(testContext(t), group, offsets))
+	}
+	const refusal = `has yet to process records without the header "invoice" in partition 0 of orders`
+	commit("g", 10)
+	d.says(exitFailed, "lanes enable g --order-by header:invoice", refusal)
+	commit("g", 1490)
+	d.says(exitFailed, "lanes enable g --order-by header:invoice", refusal+`, at least up to offset 1499`)
+	commit("g", 1500)
+	d.says(exitOK, "lanes enable g --order-by header:invoice", `--order-by=header:invoice`)
+	for group, consent := range map[string]string{"forced": "--force", "spread": "--keyless spread"} {
+		commit(group, 10)
+		d.says(exitOK, "lanes enable "+group+" --order-by header:invoice "+consent, `--order-by=header:invoice`)
+	}
+}

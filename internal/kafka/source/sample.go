@@ -75,6 +75,17 @@ func (s *Source) Sample(ctx context.Context, w *watch.Watch, logs []fetch.Log, m
 	return all, err
 }
 
+// SampleFrom visits the first records of a partition from an offset on, with one fetch. It is one of so many that share a sample's bytes.
+func (s *Source) SampleFrom(ctx context.Context, log fetch.Log, from int64, among int, visit func(split.Record)) {
+	r := s.FetchFromLeader(ctx, cache.FetchRequest{Log: log, Offset: from, MaxBytes: int32(sampleBytes / among)})
+	var batches split.Splitter
+	eachRecord(&batches, r.Records, func(record split.Record) {
+		if from <= record.Offset && record.Offset < from+SampleOffsets {
+			visit(record)
+		}
+	})
+}
+
 // eachRecord stops at a batch that is broken, too large or in an old format.
 func eachRecord(batches *split.Splitter, records []byte, visit func(split.Record)) {
 	batches.Begin(split.Input{Records: records, MaxBatch: split.ScratchBytes})

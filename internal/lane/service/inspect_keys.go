@@ -36,7 +36,7 @@ func (svc *Service) InspectKeys(ctx context.Context, group string, rule order.Ru
 	}
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
-	topics := svc.cfg.Reports.GroupTopics(ctx, group)
+	topics, _ := svc.cfg.Reports.GroupTopics(ctx, group)
 	if len(topics) > maxSampledTopics {
 		facts.Unseen = append(facts.Unseen, fmt.Sprintf("the records of more than %d topics", maxSampledTopics))
 		topics = topics[:maxSampledTopics]
@@ -69,7 +69,8 @@ func (svc *Service) InspectKeys(ctx context.Context, group string, rule order.Ru
 	return facts
 }
 
-// checkHeader refuses an update to an order by a header that no record has. A sample with a gap proves nothing, and refuses nothing.
+// checkHeader refuses an update to an order by a header that no record has, or that the group's backlog predates. A sample with a gap
+// proves nothing, and refuses nothing.
 func (svc *Service) checkHeader(ctx context.Context, group string, update lane.Update) error {
 	var before lane.Switch
 	svc.node.Loop().ReadImage(func(st *image.State) { before = st.LaneSwitch(group) })
@@ -78,9 +79,15 @@ func (svc *Service) checkHeader(ctx context.Context, group string, update lane.U
 	if rule.By != order.Header || after.OrderBy == before.OrderBy {
 		return nil
 	}
+	var late error
+	var looking sync.WaitGroup
+	if rule.Together && !after.Force {
+		looking.Go(func() { late = svc.checkBacklog(ctx, group, rule) })
+	}
 	facts := svc.InspectKeys(ctx, group, rule)
+	looking.Wait()
 	if facts.Unseen != nil || slices.ContainsFunc(facts.Samples, func(s laneconfig.Sample) bool { return s.Lacking < s.Records }) {
-		return nil
+		return late
 	}
 	records, topics := 0, make([]string, len(facts.Samples))
 	for i, s := range facts.Samples {

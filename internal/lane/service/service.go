@@ -19,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/group"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/home/homes"
 	"github.com/coordinatord/coordinatord/internal/home/transit"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -63,7 +64,7 @@ type Homes interface {
 type Reports interface {
 	Lanes(ctx context.Context) (laneconfig.Groups, error)
 	CheckLanes(ctx context.Context, group string) (laneconfig.Report, error)
-	GroupTopics(ctx context.Context, group string) []string
+	GroupTopics(ctx context.Context, group string) (topics []string, offsets []event.FetchedTopic)
 	ParkedKeys(ctx context.Context, group string) (laneconfig.Keys, error)
 	ParkedGroups(ctx context.Context) (laneconfig.ParkedGroups, error)
 }

@@ -4,24 +4,26 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	laneservice "github.com/coordinatord/coordinatord/internal/lane/service"
 )
 
-// GroupTopics returns the topics that a group's members read, here or on Kafka, or else those of its offsets. There is none after an error.
-func (rep *Reporter) GroupTopics(ctx context.Context, group string) []string {
+// GroupTopics returns the topics that a group's members read, here or on Kafka, or else those of its offsets, and those offsets. There is
+// none after an error.
+func (rep *Reporter) GroupTopics(ctx context.Context, group string) ([]string, []event.FetchedTopic) {
 	d, _, ok, _ := rep.describeAtHome(ctx, group)
 	if !ok {
-		return nil
+		return nil, nil
 	}
 	offsets := d.Offsets
 	d.Offsets = nil
 	if assigned := topicsOf(&d); len(assigned) > 0 {
-		return assigned
+		return assigned, offsets
 	}
 	d.Offsets = offsets
-	return topicsOf(&d)
+	return topicsOf(&d), offsets
 }
 
 // checkKeys samples a group's topics by the order that it is to have. It forecasts the finding of a group that has not needed lanes yet; one
