@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -27,6 +28,8 @@ const (
 	// slack is the seconds of the rate by which a group may be ahead in any span. librdkafka goes on fetching while a busy machine
 	// holds up its driver, for about as long. Without the limit a group would be 500 s ahead.
 	slack = 10
+	// tolerance is for the usual rate, which such a burst does not change.
+	tolerance = 1.05
 	// startTime is for a JVM among many.
 	startTime = 5 * time.Minute
 )
@@ -75,6 +78,20 @@ func (g *group) ahead() (most float64) {
 	return most
 }
 
+// usualRate returns the median rate over all runs of five seconds' records among the latest ones.
+func (g *group) usualRate(latest int) float64 {
+	const run = 5 * rate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	times := slices.Sorted(slices.Values(g.times[len(g.times)-latest:]))
+	var spans []int64
+	for i := run; i < len(times); i++ {
+		spans = append(spans, times[i]-times[i-run])
+	}
+	slices.Sort(spans)
+	return 1e6 * run / float64(spans[len(spans)/2])
+}
+
 // Each client reads a backlog alone, and then on lanes beside a second member. Two groups of each library share its default client id.
 func TestEachClientKeepsToTheRate(t *testing.T) {
 	clients := make(map[string]*suite.Client)
@@ -107,12 +124,16 @@ func keepsToTheRate(t *testing.T, bed *testbed.Bed, client *suite.Client) {
 	set := pods.NewSet(t, pods.Watch{Timeline: &timeline, Line: g.note}, func(*pods.Pod) *exec.Cmd {
 		return client.Command(bed.Daemons.Bootstrap(), bed.Topic, id, member.DefaultID, "")
 	})
-	handles := func(more int) {
+	keepsRate := func(where string) {
+		const more = 20 * rate
 		before, _ := g.state()
 		bed.Await(fmt.Sprint(more, " more records are handled"), func(c *assert.CollectT) {
 			handled, _ := g.state()
 			require.GreaterOrEqual(c, handled, before+more)
 		})
+		usual := g.usualRate(more)
+		t.Logf("%.1f records a second %s; at most %.0f records ahead", usual, where, g.ahead())
+		require.LessOrEqual(t, usual, tolerance*rate, where)
 	}
 	start := func() {
 		p, began := set.Start(pods.Daemon), time.Now()
@@ -125,15 +146,13 @@ func keepsToTheRate(t *testing.T, bed *testbed.Bed, client *suite.Client) {
 		t.Logf("%s works after %v", p.Name, time.Since(began).Round(time.Second))
 	}
 	start()
-	handles(10 * rate)
+	keepsRate("in the whole partition")
 	start()
 	bed.Await("both members have lanes", func(c *assert.CollectT) {
 		_, onLanes := g.state()
 		require.Equal(c, 2, onLanes)
 	})
-	began := time.Now()
-	handles(20 * rate)
-	t.Logf("%.1f records a second on lanes; at most %.0f records ahead", 20*rate/time.Since(began).Seconds(), g.ahead())
+	keepsRate("on lanes")
 	bed.Await("the rate is said to limit the group", func(c *assert.CollectT) {
 		out, err := bed.Cmd("groups", "describe", id).Output()
 		require.NoError(c, err)
