@@ -71,7 +71,9 @@ func rateLimitsOf(st *image.State, im *image.Group, rate int32) map[lane.Client]
 	limits := make(map[lane.Client]*lane.RateLimit)
 	of := func(member int) *lane.RateLimit { return limits[lane.Client(im.Members[member].Client)] }
 	for i := range im.Members {
-		limits[lane.Client(im.Members[i].Client)] = &lane.RateLimit{Group: im.Name, Rate: rate, Held: make(map[string][]int32)}
+		limits[lane.Client(im.Members[i].Client)] = &lane.RateLimit{
+			Group: im.Name, Rate: rate, Generation: im.Generation, Held: make(map[string][]int32),
+		}
 	}
 	st.EachHeld(im, func(member int, topic string, _, number int32) {
 		of(member).Held[topic] = append(of(member).Held[topic], number)

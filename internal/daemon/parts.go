@@ -40,6 +40,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Lanes.Inspects = true
 	groups.Lanes.Fenced = true
 	groups.Lanes.RateUse = p.rates.Use
+	groups.Lanes.SharedRates = p.rates.Shared
 	groups.Lanes.Groups = p.laneGroups.match
 	groups.Streams.Layout = p.views.Layout
 	bridge, err := p.homes.Open(registry)

@@ -74,8 +74,6 @@ type fetchClient struct{ *upstream }
 
 func (u fetchClient) Sender(clientID string) lane.Client { return u.client.Sender(clientID) }
 
-func (u fetchClient) Prefetches() bool { return u.client.Library().Prefetches }
-
 func (u fetchClient) Lease() *memory.Lease { return u.lease.current }
 
 func (u fetchClient) Format(version int16) (cache.Marker, split.Codecs) {

@@ -74,7 +74,7 @@ func (m *Machine) described(name string, version int16) event.DescribedGroup {
 		return d
 	}
 	d := event.DescribedGroup{Group: name, State: kind.StateEmpty.String(), ProtocolType: im.ProtocolType, Generation: im.Generation}
-	d.Lanes = m.describeLanes(name)
+	d.Lanes = m.describeSharedRate(im, m.describeLanes(name))
 	d.Parked = im.Parked()
 	d.Pause = describePause(im)
 	for i := range im.Staged {

@@ -2,9 +2,13 @@ package group
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/group/classic"
 	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // MaxRate returns the records a second to which a group is limited; 0 if it is not. It works on any node.
@@ -20,6 +24,42 @@ const workersAndRate = "the group has workers, whose fetches --max-rate cannot l
 
 // rateEndsOnKafka warns of a return to Kafka.
 const rateEndsOnKafka = "--max-rate does not hold on Kafka: its consumers get records there as fast as they take them"
+
+// beginLimit makes sure that the fetches of all members can be recognized.
+func (m *Machine) beginLimit(name string) {
+	if g := m.enter(name); g != nil {
+		if c, ok := g.Kind.(*classic.Group); ok {
+			c.RenewClients()
+		}
+	}
+}
+
+// describeSharedRate says that a group is held back by the limit of another, since their members cannot be told apart. A group without
+// lanes gets a description for that.
+func (m *Machine) describeSharedRate(im *image.Group, d *event.LaneDescription) *event.LaneDescription {
+	if m.leader.Config.Lanes.SharedRates == nil {
+		return d
+	}
+	shared := m.leader.Config.Lanes.SharedRates()
+	for _, name := range slices.Sorted(maps.Keys(shared)) {
+		limited, rate := m.image.Group(name), m.MaxRate(name)
+		if limited == nil || limited == im || rate == 0 || !m.image.HoldAlike(im, limited, shared[name]) {
+			continue
+		}
+		if d == nil {
+			d = &event.LaneDescription{Group: im.Name, Mode: m.lanes.ConfiguredMode(im.Name), BySetting: true, Members: len(im.Members)}
+		}
+		d.Notes = append(d.Notes, fmt.Sprintf("a member shares the --max-rate of the group %q, %d records a second, since both have the "+
+			"client id %q and one host, and fetch the same partitions; give each group a client.id of its own", name, rate, shared[name]))
+		if d.Useful > d.Members {
+			d.Useful, d.UsefulWhy = d.Members, "it shares the --max-rate of another group"
+		}
+		if d.Parts != nil {
+			d.Parts = d.Parts.AtMost(d.Members)
+		}
+	}
+	return d
+}
 
 // describeRate says what a limit does to a group, and lowers the number of consumers that it can use.
 func (m *Machine) describeRate(d *event.LaneDescription) {

@@ -23,7 +23,7 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 		m.switching = make(map[string]*image.LaneSwitch)
 	}
 	m.switching[name] = record
-	endsParks := m.endsParks(name, record.Mode)
+	endsParks, wasLimited := m.endsParks(name, record.Mode), m.MaxRate(name) > 0
 	m.leader.Delayed++
 	respond := func(code image.Code) {
 		if m.switching[name] == record {
@@ -38,6 +38,9 @@ func (m *Machine) setLanes(s *event.SetLanes) {
 		respond(image.None)
 		if endsParks {
 			m.endParks(name, "lanes are switched off", everyPark)
+		}
+		if !wasLimited && m.MaxRate(name) > 0 {
+			m.beginLimit(name)
 		}
 		m.lanesChanged(name)
 	}})

@@ -6,6 +6,8 @@ import "slices"
 type RateLimit struct {
 	Group string `json:"group"`
 	Rate  int32  `json:"rate"`
+	// Generation changes when a member joins.
+	Generation int32 `json:"generation,omitempty"`
 	// Held has the numbers of the partitions and lanes that the client's members hold, by topic and ascending.
 	Held map[string][]int32 `json:"held,omitempty"`
 	// Revoking has the topics of which they may still fetch further numbers, which they have been asked to give up.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
@@ -144,37 +145,170 @@ func TestAWaitForTheRateIsNoStall(t *testing.T) {
 	})
 }
 
-// One of three librdkafka consumers hangs for a minute, while its library goes on fetching.
-func TestAMemberThatHangsSavesUpLittle(t *testing.T) {
-	Run(t, func(b *Bench) {
-		const rate = 60
-		tr := limitedTrial(b, 3, rate, 15_000)
-		var hang atomic.Bool
-		app := Librdkafka(0)
-		app.Cost = func(*Record) time.Duration {
-			if hang.Swap(false) {
-				return time.Minute
-			}
-			return time.Millisecond
+// Neither a long interval between commits nor commits by count hold a librdkafka consumer back.
+func TestAConsumerGetsItsRateHoweverItCommits(t *testing.T) {
+	const rate = 100
+	for name, begin := range map[string]func(*Trial){
+		"a backlog shortly before a rare commit": func(tr *Trial) {
+			app := Librdkafka(0)
+			app.CommitEvery = 30 * time.Second
+			tr.Add(1, app)
+			time.Sleep(28 * time.Second)
+		},
+		"by count, after a lull": func(tr *Trial) {
+			sink := tr.Add(1, Sink(0, 500))[0]
+			tr.Write(40, EvenKeys(5000))
+			time.Sleep(15 * time.Second)
+			second := tr.Add(1, Sink(0, 500))[0] // at whose join the first commits a few records
+			time.Sleep(15 * time.Second)
+			second.Stop()
+			time.Sleep(15 * time.Second)
+			tr.Write(6, EvenKeys(5000))
+			time.Sleep(2 * time.Minute)
+			require.Greater(tr.bench.T, sink.Assignments(), 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, func(b *Bench) {
+				tr := limitedTrial(b, 2, rate, 0)
+				begin(tr)
+				writeHistory(tr, 12_000, EvenKeys(5000))
+				began := b.Now()
+				time.Sleep(100 * time.Second)
+				least, _ := handledRates(tr, began+2*time.Second, b.Now())
+				require.InEpsilon(t, rate, least, 0.05)
+			})
+		})
+	}
+}
+
+// Each start of the static member has another client id, as each pod has another address.
+func TestAStaticMemberStaysLimitedAfterARestart(t *testing.T) {
+	for name, limitsFirst := range map[string]bool{"under the limit": true, "before the limit": false} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, func(b *Bench) {
+				tr, app := b.Control(2), Franz(time.Millisecond)
+				app.Options = []kgo.Opt{kgo.InstanceID("a")}
+				limit := func() {
+					tr.Configure(laneconfig.Mode, "on")
+					tr.Configure(laneconfig.MaxRate, "20")
+				}
+				if limitsFirst {
+					limit()
+				}
+				first := tr.Add(1, app)[0]
+				time.Sleep(20 * time.Second)
+				first.Stop()
+				time.Sleep(5 * time.Second)
+				second := tr.Add(1, app)[0]
+				time.Sleep(20 * time.Second)
+				if !limitsFirst {
+					limit()
+				}
+				time.Sleep(20 * time.Second)
+				began, before := b.Now(), second.Assignments()
+				writeHistory(tr, 5000, EvenKeys(5000))
+				time.Sleep(30 * time.Second)
+				_, most := handledRates(tr, began, b.Now())
+				require.InEpsilon(t, 20, most, 0.05)
+				tr.Configure(laneconfig.MaxRate, "30")
+				time.Sleep(20 * time.Second)
+				require.Equal(t, before, second.Assignments())
+			})
+		})
+	}
+}
+
+// addNeighbour starts the only member of another group, with the client id and host of a trial's first member. It counts its records.
+func addNeighbour(tr *Trial, group string) *atomic.Int64 {
+	handled := new(atomic.Int64)
+	client := tr.bench.Client(kgo.ClientID(tr.members[0].clientID()), kgo.ConsumerGroup(group), kgo.ConsumeTopics(tr.Name))
+	tr.running.Go(func() {
+		for tr.life.Err() == nil {
+			handled.Add(int64(client.PollFetches(tr.life).NumRecords()))
 		}
-		tr.Add(3, app)
+	})
+	return handled
+}
+
+// Two further groups have the client id and the host of the limited one. One has a higher limit, and one has no lanes.
+func TestCommitsTellGroupsWithOneClientApart(t *testing.T) {
+	const backlog = 21_000
+	for name, c := range map[string]struct{ ahead, behind int }{"level": {}, "behind": {behind: 3000}, "ahead": {ahead: 3000}} {
+		for seconds := range 3 { // the phase of the commits
+			t.Run(fmt.Sprint(name, seconds), func(t *testing.T) {
+				Run(t, func(b *Bench) {
+					tr := b.Lanes(2)
+					tr.Configure(laneconfig.MaxRate, "10")
+					(&Trial{Name: "lanes-faster", bench: b, life: tr.life}).Configure(laneconfig.MaxRate, "100")
+					writeHistory(tr, c.ahead+c.behind, EvenKeys(5000))
+					if c.behind > 0 {
+						commitEnds(tr, tr.Name)
+					} else if c.ahead > 0 {
+						commitEnds(tr, "lanes-faster")
+						commitEnds(tr, "free")
+					}
+					tr.Add(1, Librdkafka(0))
+					time.Sleep(time.Duration(seconds) * 1370 * time.Millisecond)
+					faster, free := addNeighbour(tr, "lanes-faster"), addNeighbour(tr, "free")
+					time.Sleep(10 * time.Second)
+					began := b.Now()
+					writeHistory(tr, backlog, EvenKeys(5000))
+					time.Sleep(70 * time.Second)
+					require.EqualValues(t, backlog+c.behind, free.Load())
+
+					settled, before := b.Now(), faster.Load()
+					time.Sleep(30 * time.Second)
+					require.InEpsilon(t, 30*100, faster.Load()-before, 0.05)
+					least, _ := handledRates(tr, settled, b.Now())
+					_, most := handledRates(tr, began, b.Now())
+					require.InEpsilon(t, 10, least, 0.05)
+					require.InEpsilon(t, 10, most, 0.05)
+					var g httpapi.Group
+					b.Get("/v1/groups/"+tr.Name, &g)
+					require.Empty(t, g.Lanes.Rate.SharedClientID)
+				})
+			})
+		}
+	}
+}
+
+// commitEnds has a stopped group skip the records that a trial's topic has.
+func commitEnds(tr *Trial, group string) {
+	admin := kadm.NewClient(tr.bench.Client())
+	ends, err := admin.ListEndOffsets(tr.life, tr.Name)
+	require.NoError(tr.bench.T, err)
+	require.NoError(tr.bench.T, admin.CommitAllOffsets(tr.life, group, ends.Offsets()))
+}
+
+// The limited group commits nothing, so nothing tells its member from the others.
+func TestEachGroupThatSharesALimitSaysSo(t *testing.T) {
+	Run(t, func(b *Bench) {
+		tr := limitedTrial(b, 2, 10, 5000)
+		(&Trial{Name: "lanes-faster", bench: b, life: tr.life}).Configure(laneconfig.MaxRate, "100")
+		tr.Add(1, Sink(0, 5000))
+		time.Sleep(10 * time.Second)
+		addNeighbour(tr, "lanes-faster")
+		addNeighbour(tr, "free")
 		time.Sleep(40 * time.Second)
-		hang.Store(true)
-		hung := b.Now()
-		time.Sleep(100 * time.Second)
-		least, _ := handledRates(tr, hung+15*time.Second, hung+time.Minute)
-		_, most := handledRates(tr, hung, b.Now())
-		t.Logf("%.1f to %.1f records a second", least, most)
-		require.Greater(t, least, 0.95*rate, "the others get its part")
-		require.Less(t, most, 1.4*rate, "a minute of its part would be three times the rate")
+		describe := func(group string) (g httpapi.Group) {
+			b.Get("/v1/groups/"+group, &g)
+			require.NotNil(t, g.Lanes)
+			return g
+		}
+		require.Contains(t, fmt.Sprint(describe(tr.Name).Lanes.Notes), "so the two share --max-rate")
+		for _, group := range []string{"lanes-faster", "free"} {
+			require.Contains(t, fmt.Sprint(describe(group).Lanes.Notes), `shares the --max-rate of the group "`+tr.Name+`", 10 records a second`)
+		}
+		require.Equal(t, 1, describe("lanes-faster").Lanes.UsefulConsumers)
 	})
 }
 
-// Another reader has the client id and the host of the only member.
+// Another reader has the client id and the host of a member, whose commits are too rare to tell the two apart.
 func TestAReaderWithAMembersClientID(t *testing.T) {
 	Run(t, func(b *Bench) {
 		tr := limitedTrial(b, 2, 20, 9000)
-		members := tr.Add(2, Java(time.Millisecond))
+		members := tr.Add(2, Sink(time.Millisecond, 9000))
 		time.Sleep(30 * time.Second)
 		read := func(partitions ...int32) (n int) {
 			from := make(map[int32]kgo.Offset)

@@ -134,15 +134,31 @@ func (svc *Service) Bucket(group string) *rate.Bucket {
 	return svc.buckets[group]
 }
 
-// Committed returns a group's offsets of some partitions or lanes, by this daemon's replica; -1 where it has none.
+// Committed returns a group's offsets of some whole partitions, by this daemon's replica; -1 where it has none.
 func (svc *Service) Committed(group string, places []rate.Place) []int64 {
-	offsets := make([]int64, len(places))
+	offsets := slices.Repeat([]int64{-1}, len(places))
 	svc.node.Loop().ReadImage(func(st *image.State) {
-		for i, p := range places {
-			offsets[i] = st.CommittedAs(group, p.Topic, p.Number)
+		for i, im := 0, st.Group(group); im != nil && i < len(places); i++ {
+			p := places[i]
+			if at, ok := im.Committed(p.Topic, st.PresentID(p.Topic, image.TopicID{}), p.Number); ok {
+				offsets[i] = at.Offset
+			}
 		}
 	})
 	return offsets
+}
+
+// Shared returns the client id under which another reader takes from a group's rate, for each group that has one. The loop may call it.
+func (svc *Service) Shared() map[string]string {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	shared := make(map[string]string)
+	for group, l := range svc.ledgers {
+		if use := l.Use(time.Now()); use != nil && use.SharedClientID != "" {
+			shared[group] = use.SharedClientID
+		}
+	}
+	return shared
 }
 
 // Use returns the leader's measurement of a limited group; nil if there is none yet. The loop may call it.

@@ -20,10 +20,6 @@ const (
 	// one whose members are nearly saturated takes little that others could use, and one with a new backlog has its part in a second or two.
 	firstStep  = 0.005
 	stepGrowth = 3
-	// Two readers share a place once they have been served it in turns sharedTurns times, without a pause of turnLasts. A lane that moves
-	// between two members changes its reader less often.
-	sharedTurns = 6
-	turnLasts   = 30 * time.Second
 )
 
 // LongestTurn bounds the wait for a record of one among so many places with a backlog. The members take turns, and at worst one of them
@@ -35,18 +31,13 @@ func LongestTurn(rate int32, members, places int) time.Duration {
 	return time.Duration(members) * max(minSpan, time.Duration(places)*time.Second/time.Duration(rate))
 }
 
-// Place is a partition or lane as one client fetches it.
-type Place struct {
-	ClientID, Host, Topic string
-	Number                int32
-}
-
 // Reader is the state of one connection. The zero value is that of a new one. It is for one goroutine.
 type Reader struct {
 	span     time.Duration // see [Bucket.Most]
 	servedAt time.Time
 	worked   time.Duration // the longest recent time from a response with records to the next fetch
 	working  bool          // that fetch has yet to come
+	trails   bool          // its last response has not taken it past another reader of the same place
 }
 
 // Arrived takes the time of a fetch.
@@ -89,18 +80,12 @@ type Bucket struct {
 
 	step    float64 // by which part of the rate the last demand has exceeded the share
 	readers map[*Reader]time.Time
-	turns   map[Place]turns
+	turns   map[Place]*turns
 }
 
 type waiter struct {
 	servedAt time.Time
 	wake     chan struct{} // capacity 1
-}
-
-type turns struct {
-	last    *Reader
-	changes int
-	at      time.Time // of the last change
 }
 
 // advance adds the share up to a time.
@@ -146,7 +131,11 @@ func (b *Bucket) wakeFirst() {
 func (b *Bucket) Most(r *Reader) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return max(int(b.share*max(r.span, minSpan).Seconds()), 1)
+	most := max(int(b.share*max(r.span, minSpan).Seconds()), 1)
+	if r.trails {
+		return 2 * most
+	}
+	return most
 }
 
 // Take waits until a response with so many records may be sent, and reports false if ctx ends first. The reader keeps its place for its
@@ -198,18 +187,6 @@ func (b *Bucket) await(ctx context.Context, w *waiter) bool {
 	}
 }
 
-// Served notes who has got records of a place.
-func (b *Bucket) Served(r *Reader, at Place) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.turns == nil {
-		b.turns = make(map[Place]turns)
-	}
-	if t := b.turns[at]; t.last != r {
-		b.turns[at] = turns{r, t.changes + 1, b.at}
-	}
-}
-
 // Demand ends a round. A share above the group's present rate is cut at once.
 func (b *Bucket) Demand(rate float64) Demand {
 	b.mu.Lock()
@@ -218,7 +195,7 @@ func (b *Bucket) Demand(rate float64) Demand {
 	b.advance(now)
 	b.share = min(b.share, rate)
 	maps.DeleteFunc(b.readers, func(_ *Reader, at time.Time) bool { return now.Sub(at) > readerLasts })
-	maps.DeleteFunc(b.turns, func(_ Place, t turns) bool { return now.Sub(t.at) > turnLasts })
+	maps.DeleteFunc(b.turns, func(_ Place, t *turns) bool { return t.expire(now) })
 	d := Demand{Holds: b.share, Readers: max(len(b.readers), len(b.waiters))}
 	if elapsed := now.Sub(b.since).Seconds(); elapsed > 0 {
 		d.Used = (b.accrued - b.unused) / elapsed
@@ -238,7 +215,7 @@ func (b *Bucket) Demand(rate float64) Demand {
 		d.Wants = b.share + b.step*rate
 	}
 	for at, t := range b.turns {
-		if t.changes >= sharedTurns {
+		if t.shared() {
 			d.Shared = max(d.Shared, at.ClientID)
 		}
 	}

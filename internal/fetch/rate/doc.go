@@ -16,7 +16,7 @@
 //   - Nobody saves up a rate that it has not used: a bucket keeps that of a fifth of a second, and a connection none.
 //   - A response has a tenth of a second's records, unless the bucket would otherwise go unused. It then has no more than the share brings
 //     while its consumer works on one response.
-//   - A client that prefetches without bound gets no more while it has many records that it should long have committed; see [Queue].
+//   - Only the share holds a reader back. Commits do not, since they cannot tell a consumer that hangs from one that commits rarely.
 package rate
 
 import "time"

@@ -185,26 +185,3 @@ func TestAnOvertakenDemandFreesNoShare(t *testing.T) {
 	share, _ = l.Grant(2, 2, 2, hungry, groupRate, now)
 	require.InDelta(t, 0, share.Share, 1e-6)
 }
-
-func TestAQueueIsFullOnlyBeyondItsHabit(t *testing.T) {
-	// Each second brings 20 records. commits says whether all of them are committed in that second.
-	firstFull := func(commits func(second int) bool) int {
-		var q Queue
-		for second, now := 1, time.Now(); second < 5000; second++ {
-			now = now.Add(time.Second)
-			if q.Full(now) {
-				return second
-			}
-			q.Sent(int64(20*second), 20, now)
-			if commits(second) {
-				q.Committed(int64(20*second), now)
-			}
-		}
-		require.Less(t, len(q.responses), 2000)
-		return 0
-	}
-	require.Zero(t, firstFull(func(int) bool { return false }))
-	require.Zero(t, firstFull(func(s int) bool { return s%5 == 0 }))
-	require.Zero(t, firstFull(func(s int) bool { return s%120 == 0 }))
-	require.InDelta(t, 110, firstFull(func(s int) bool { return s%5 == 0 && s <= 100 }), 2)
-}

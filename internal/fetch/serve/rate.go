@@ -3,13 +3,10 @@ package serve
 import (
 	"context"
 	"encoding/binary"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/rate"
 )
 
@@ -29,8 +26,6 @@ const (
 	// does not wait would fetch in a tight loop. The upper one keeps the response fresh, and within every client's request timeout.
 	minShareWait = 250 * time.Millisecond
 	maxShareWait = time.Second
-	// commitLook is the time between two looks at the commits of a client that prefetches.
-	commitLook = time.Second
 )
 
 // limitedFetch is the part of a fetch that concerns a rate limit.
@@ -106,9 +101,7 @@ func (f *cachedFetch) awaitShare(deadline time.Time) {
 	defer cancel()
 	ctx, end := context.WithTimeout(ctx, min(max(time.Until(deadline), minShareWait), maxShareWait))
 	defer end()
-	if f.queueIsFull() {
-		<-ctx.Done()
-	} else if f.limit.bucket.Take(ctx, &f.conn.limited.reader, records, full && f.limit.binds) {
+	if f.limit.bucket.Take(ctx, &f.conn.limited.reader, records, full && f.limit.binds) {
 		return
 	}
 	f.fromCache.Shrink(0)
@@ -145,55 +138,34 @@ func countRecords(batches []byte) (records int) {
 	return records
 }
 
-func (f *cachedFetch) placeOf(p *cache.Part) rate.Place {
-	sender := f.conn.client.Sender(f.clientID)
-	return rate.Place{ClientID: sender.ID, Host: sender.Host, Topic: p.Topic, Number: p.Partition}
-}
-
-// queueIsFull reports whether the client has prefetched far more than its application has committed. A daemon that is cut off sees no
-// commits.
-func (f *cachedFetch) queueIsFull() bool {
-	l, now := &f.conn.limited, time.Now()
-	if len(l.queues) == 0 || f.cfg.Doubt() != nil {
-		return false
-	}
-	fetched := make(map[rate.Place]bool)
-	for p := range f.eachPaced {
-		fetched[f.placeOf(p)] = true
-	}
-	maps.DeleteFunc(l.queues, func(at rate.Place, _ *rate.Queue) bool { return !fetched[at] })
-	places := slices.Collect(maps.Keys(l.queues))
-	if now.Sub(l.lookedAt) >= commitLook {
-		l.lookedAt = now
-		for i, offset := range f.cfg.Rates.Committed(l.group, places) {
-			l.queues[places[i]].Committed(offset, now)
-		}
-	}
-	return slices.ContainsFunc(places, func(at rate.Place) bool { return l.queues[at].Full(now) })
-}
-
-// reportLimited notes the results of a response that is about to be sent.
+// reportLimited notes the results of a response that is about to be sent, and looks for proof that they were not for the group.
 func (f *cachedFetch) reportLimited(now time.Time) {
-	c, l := f.conn, &f.conn.limited
-	for i := 0; f.limit.bucket != nil && i < len(f.parts); i++ {
+	c, l, bucket := f.conn, &f.conn.limited, f.limit.bucket
+	if bucket == nil {
+		return
+	}
+	var contested []rate.Place
+	sender := c.client.Sender(f.clientID)
+	for i := range f.parts {
 		p := &f.parts[i]
 		if p.LaneRecords == 0 {
 			continue
 		}
-		at := f.placeOf(p)
-		f.limit.bucket.Served(&l.reader, at)
-		if topic := f.cached[i].Topic.Value(); p.Lane.Whole { // so that a wait for the rate is not taken for a record that hangs
-			c.Notes.Served(topic.Name, topic.ID, f.committed(), p.Partition, p.Reached(), 0, now)
-		}
-		if !c.client.Prefetches() {
+		at := rate.Place{ClientID: sender.ID, Host: sender.Host, Topic: p.Topic, Number: p.Partition, Generation: l.generation}
+		shared := bucket.Served(&l.reader, at, p.Offset, p.After())
+		if !p.Lane.Whole { // the daemon advances the offsets of lanes itself, so they prove nothing
 			continue
 		}
-		if l.queues == nil {
-			l.queues = make(map[rate.Place]*rate.Queue)
+		if shared {
+			contested = append(contested, at)
 		}
-		if l.queues[at] == nil {
-			l.queues[at] = new(rate.Queue)
+		topic := f.cached[i].Topic.Value() // so that a wait for the rate is not taken for a record that hangs
+		c.Notes.Served(topic.Name, topic.ID, f.committed(), p.Partition, p.Reached(), 0, now)
+	}
+	if contested != nil && bucket.Disowns(&l.reader, contested, f.cfg.Rates.Committed(l.group, contested)) {
+		if l.strangerTo == nil {
+			l.strangerTo = make(map[string]int32)
 		}
-		l.queues[at].Sent(p.After(), p.LaneRecords, now)
+		l.strangerTo[l.group] = l.generation
 	}
 }

@@ -24,6 +24,8 @@ import (
 //   - A fetch is never let through on the word of this daemon's replica alone, which may not have a new assignment yet. The leader is asked
 //     at a connection's first fetch, and for each further number of a member's client that the replica does not explain.
 //   - A number that a member has lost stays the group's for a while, since the member learns of that later than the daemon.
+//   - A connection is no member's once the group's commits prove that; see [rate.Bucket.Disowns]. The proof ends with the group's
+//     generation, since a member that was dropped without knowing it may join again.
 //   - While no group is limited, a fetch pays for none of this.
 
 // lostGrace is how long a connection that goes on fetching a number which the group has lost is still taken for a member's.
@@ -38,7 +40,7 @@ type Rates interface {
 	NewestLimits(context.Context, lane.Client) (_ []lane.RateLimit, ok bool)
 	// Bucket returns nil if the group is not limited.
 	Bucket(group string) *rate.Bucket
-	// Committed returns a group's offset of each place; -1 where it has none.
+	// Committed returns a group's offset of each whole partition; -1 where it has none.
 	Committed(group string, places []rate.Place) []int64
 }
 
@@ -51,9 +53,9 @@ type limitedConn struct {
 	// foreign has a number of the last fetch that is not the group's, if there was one. Later requests of a session need not name it.
 	foreign *turnKey
 
-	reader   rate.Reader
-	queues   map[rate.Place]*rate.Queue
-	lookedAt time.Time // at their commits
+	generation int32            // of group
+	strangerTo map[string]int32 // the groups whose commits have disowned it, with their generation then
+	reader     rate.Reader
 }
 
 // claim says whose a number is on a connection.
@@ -145,7 +147,7 @@ func (c *Conn) limitedGroup(clientID string, numbers iter.Seq[turnKey]) string {
 	if l.foreign != nil {
 		l.group = ""
 	} else if l.limits != nil {
-		l.group = c.bestFitting(numbers)
+		l.group, l.generation = c.bestFitting(numbers)
 	}
 	if l.group != "" && c.service.cfg.Rates.Bucket(l.group) == nil {
 		l.group = ""
@@ -153,20 +155,32 @@ func (c *Conn) limitedGroup(clientID string, numbers iter.Seq[turnKey]) string {
 	return l.group
 }
 
-// bestFitting returns the limited group that has given the client most of some numbers, and of equal ones that with the lowest rate.
-func (c *Conn) bestFitting(numbers iter.Seq[turnKey]) string {
-	limits := c.limited.limits
-	best, most := &limits[0], -1
-	for i := 0; len(limits) > 1 && i < len(limits); i++ {
+// bestFitting returns the limited group that has given the client most of some numbers, and of equal ones that with the lowest rate. It
+// returns "" if all such groups have disowned the connection.
+func (c *Conn) bestFitting(numbers iter.Seq[turnKey]) (group string, generation int32) {
+	l := &c.limited
+	disowned := func(limit lane.RateLimit) bool {
+		in, ok := l.strangerTo[limit.Group]
+		return ok && in == limit.Generation
+	}
+	if len(l.limits) == 1 && !disowned(l.limits[0]) {
+		return l.limits[0].Group, l.limits[0].Generation
+	}
+	var best lane.RateLimit
+	most := -1
+	if slices.ContainsFunc(l.limits, disowned) { // a group that holds none of the numbers does not take its place
+		most = 0
+	}
+	for _, limit := range l.limits {
 		held := 0
 		for key := range numbers {
-			if limits[i].Holds(c.nameOf(key.topic.Value()), key.number) {
+			if limit.Holds(c.nameOf(key.topic.Value()), key.number) {
 				held++
 			}
 		}
-		if held > most || held == most && limits[i].Rate < best.Rate {
-			best, most = &limits[i], held
+		if !disowned(limit) && (held > most || held == most && limit.Rate < best.Rate) {
+			best, most = limit, held
 		}
 	}
-	return best.Group
+	return best.Group, best.Generation
 }

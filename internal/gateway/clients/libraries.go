@@ -34,8 +34,6 @@ type Library struct {
 	// allCodecs: it decompresses snappy, lz4 and zstd as it is installed. Where these are optional packages or features, the client gets
 	// such batches uncompressed.
 	allCodecs bool
-	// Prefetches is set if the client goes on fetching into a large queue while its application does not poll.
-	Prefetches bool
 
 	// Offsets.
 
@@ -120,7 +118,7 @@ var libraries = []*Library{
 	{
 		names:     []string{"librdkafka", "confluent-kafka-dotnet", "confluent-kafka-go", "confluent-kafka-javascript", "confluent-kafka-python"},
 		defaultID: "rdkafka",
-		marker:    cache.EmptyControlBatch, allCodecs: true, Prefetches: true, StartsAtUnstable: true,
+		marker:    cache.EmptyControlBatch, allCodecs: true, StartsAtUnstable: true,
 		Aliases: true, LookupsAfterFetches: true,
 		refresh: lane.RefreshOnDemand, signs: lane.Declares | lane.AsksAfterJoin, refreshesAsLeader: true, decoyTopicID: true,
 		distinct: true, forbidsAutoCreation: true,

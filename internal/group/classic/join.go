@@ -149,6 +149,10 @@ func (g *Group) updateMember(mb *member, j *event.Join) {
 		g.replaceProtocols(mb, image.CloneProtocols(j.Protocols))
 	}
 	mb.Session, mb.Rebalance = j.SessionTimeout, j.RebalanceTimeout
+	// Kafka keeps the client of a static member's first process. With lanes, its fetches must be recognized by the present one.
+	if g.LaneState.ConfiguredMode(g.Name).Enabled() && mb.Client != j.Client {
+		mb.Client = image.Client{ID: strings.Clone(j.Client.ID), Host: strings.Clone(j.Client.Host)}
+	}
 	g.delayJoin(mb, j)
 }
 

@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ type replacement struct {
 	member           *member
 	oldID            string
 	oldLeader        string
+	client           image.Client
 	protocols        []image.Protocol
 	sessionTimeout   time.Duration
 	rebalanceTimeout time.Duration
@@ -43,9 +45,17 @@ func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 	}
 }
 
+// RenewClients has all members join again if one is static. It may have restarted while the group had no lanes, and only a join names its
+// present client.
+func (g *Group) RenewClients() {
+	if g.State == kind.StateStable && !g.Busy && slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Instance != nil }) {
+		g.prepare("--max-rate needs the present client id and host of each static member")
+	}
+}
+
 func (g *Group) beforeReplacement(mb *member) *replacement {
 	return &replacement{
-		member: mb, oldID: mb.ID, oldLeader: g.leaderID,
+		member: mb, oldID: mb.ID, oldLeader: g.leaderID, client: mb.Client,
 		protocols: mb.Protocols, sessionTimeout: mb.Session, rebalanceTimeout: mb.Rebalance,
 	}
 }
@@ -88,6 +98,7 @@ func (g *Group) replaceFailed(was *replacement, code image.Code) {
 	mb := was.member
 	g.rename(mb, was.oldID)
 	g.replaceProtocols(mb, was.protocols)
+	mb.Client = was.client
 	mb.Session = was.sessionTimeout
 	mb.Rebalance = was.rebalanceTimeout
 	mb.durable = true

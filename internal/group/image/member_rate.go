@@ -1,7 +1,5 @@
 package image
 
-import "github.com/coordinatord/coordinatord/keyrange"
-
 // EachRevoking visits the topics of the ranges that members of a range group have yet to give up. member is an index in Members.
 func (im *Group) EachRevoking(visit func(member int, topic string)) {
 	for i := 0; im.IsRange() && i < len(im.Ranges.Partitions); i++ {
@@ -14,22 +12,23 @@ func (im *Group) EachRevoking(visit func(member int, topic string)) {
 	}
 }
 
-// CommittedAs returns a group's committed offset of the partition or lane with a number; -1 if it has none.
-func (st *State) CommittedAs(group, topic string, number int32) int64 {
-	im, id := st.Group(group), st.PresentID(topic, TopicID{})
-	if im == nil {
-		return -1
+// HoldAlike reports whether two groups have members with a client id and one host that hold the same partition or lane.
+func (st *State) HoldAlike(a, b *Group, clientID string) (alike bool) {
+	type place struct {
+		client Client
+		topic  string
+		number int32
 	}
-	partition, slots := number, keyrange.Whole()
-	if l, ok := st.LaneTable(topic).Lane(number); ok {
-		partition, slots = l.Partition, l.Range
+	held := make(map[place]bool)
+	st.EachHeld(a, func(member int, topic string, _, number int32) {
+		if c := a.Members[member].Client; c.ID == clientID {
+			held[place{c, topic, number}] = true
+		}
+	})
+	if len(held) > 0 {
+		st.EachHeld(b, func(member int, topic string, _, number int32) {
+			alike = alike || held[place{b.Members[member].Client, topic, number}]
+		})
 	}
-	at, ok := im.Committed(topic, id, partition)
-	if !ok {
-		return -1
-	}
-	if frontier := im.ActiveFrontier(topic, id, partition); frontier != nil {
-		at, _ = frontier.Low(slots)
-	}
-	return at.Offset
+	return alike
 }

@@ -86,6 +86,8 @@ type LaneConfig struct {
 	Fenced bool
 	// RateUse returns the measurement of a group with a rate limit, or nil. It must not block. If it is nil, such a group counts as at its limit.
 	RateUse func(group string) *lane.RateUse
+	// SharedRates returns each [lane.RateUse.SharedClientID], by group. It must not block, and may be nil.
+	SharedRates func() map[string]string
 }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).

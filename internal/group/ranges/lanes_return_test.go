@@ -65,6 +65,21 @@ func TestReturnMergesLanesAndCanBeCalledOff(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
+func TestAReturnSaysThatALimitEnds(t *testing.T) {
+	const words = "--max-rate does not hold on Kafka"
+	w := splitWorld(t, 2)
+	require.Zero(t, w.setOrder(lane.Options{MaxRate: 1000}))
+	require.NotContains(t, w.notes(), words)
+	w.mergeForReturn()
+	require.Contains(t, w.notes(), words)
+	w.closeForReturn()
+	require.Zero(t, w.noticed(event.RateLimitEnded))
+	w.do(event.Replicate{Req: w.Request("home"), Records: []image.Record{&image.Home{Group: w.group, Phase: home.OnKafka, Epoch: 1}}})
+	w.returnStep(event.ReleaseClose)
+	w.returnStep(event.ReleaseClose)
+	require.Equal(t, 1, w.noticed(event.RateLimitEnded))
+}
+
 func TestAReturnThatIsCalledOffLeavesUnmergedLanesAsTheyWere(t *testing.T) {
 	w := behind(t, 2*time.Second)
 	w.setMode(lane.NoMerge)
