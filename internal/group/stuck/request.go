@@ -71,9 +71,6 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 	case c.OrderBy != "" && c.OrderBy != g.LaneState.Order(g.Name).OrderBy():
 		return nil, refusePark("the group has --order-by %s, and the command has found the key by another rule; repeat it, with the daemon's release",
 			g.LaneState.Order(g.Name).OrderBy())
-	case c.Op == image.OpPark && g.LaneState.OrderStep(g.Name) == kind.OrderAdopts && (g.Image.IsRange() || !g.LaneState.AdoptOrder(g.Name)):
-		// The slot is meant by the new rule, whose record has to come first.
-		return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the order of the group's lanes is changing"}
 	case !t.Exists():
 		refusal := refusePark("the group does not read topic %.250q", c.Topic)
 		refusal.NeedsCommit = c.Op == image.OpPark && len(g.Image.Members) == 0 && g.LaneState.Mode(g.Name).Enabled()
@@ -99,6 +96,10 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 			refusal := refusePark("%s", why)
 			refusal.NeedsCommit = why == noCommitText(layout.NewKey(t.Name, t.ID, c.Partition))
 			return nil, refusal
+		}
+		// The slot is meant by the new rule, whose record has to come first.
+		if g.LaneState.OrderStep(g.Name) == kind.OrderAdopts && (g.Image.IsRange() || !g.LaneState.AdoptOrder(g.Name)) {
+			return nil, event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "the order of the group's lanes is changing"}
 		}
 		change.Cause, change.Offset = cause, max(c.Offset, -1)
 		if c.NoRetry {
