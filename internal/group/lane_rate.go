@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -83,7 +84,7 @@ func (m *Machine) describeRate(d *event.LaneDescription) {
 	}
 	useful := d.Members
 	if !g.AtRate() {
-		useful = int(min(math.Ceil(float64(d.Members)*max(float64(rate)/d.Rate.Served, 1)), math.MaxInt32))
+		useful = int(min(math.Ceil(float64(d.Members)*max(float64(rate)/cmp.Or(d.Rate.Committed, d.Rate.Served), 1)), math.MaxInt32))
 	}
 	if d.Useful == 0 || useful <= d.Useful {
 		d.Useful, d.UsefulWhy = useful, fmt.Sprintf("--max-rate allows %d records a second", rate)

@@ -26,6 +26,8 @@ type RateUse struct {
 	Served float64 `json:"served_per_second"`
 	// Reached says that the limit has lately held the group back.
 	Reached bool `json:"reached"`
+	// Committed is the records a second that the group commits, if it is served its limit and commits clearly fewer.
+	Committed float64 `json:"committed_per_second,omitempty"`
 	// SharedClientID is a client id under which another reader fetches what a member holds, and so takes from the group's rate.
 	SharedClientID string `json:"shared_client_id,omitempty"`
 }

@@ -361,3 +361,21 @@ func TestTheLimitBeginsAndEndsWhileTheGroupRuns(t *testing.T) {
 		require.Less(t, tr.Drain()-began, 20*time.Second)
 	})
 }
+
+// librdkafka fetches ahead at the whole rate, while its application takes a quarter of that.
+func TestAGroupThatOnlyFetchesAtItsRateWantsMoreConsumers(t *testing.T) {
+	Run(t, func(b *Bench) {
+		tr := limitedTrial(b, 1, 100, 30000)
+		tr.Add(1, Librdkafka(40*time.Millisecond))
+		time.Sleep(70 * time.Second)
+
+		var g httpapi.Group
+		b.Get("/v1/groups/"+tr.Name, &g)
+		require.InEpsilon(t, 100, g.Lanes.Rate.Served, 0.1)
+		require.False(t, g.Lanes.Rate.Reached)
+		require.InEpsilon(t, 25, g.Lanes.Rate.Committed, 0.25)
+		var lag httpapi.GroupLag
+		b.Get("/v1/groups/"+tr.Name+"/lag?per_consumer=10", &lag)
+		require.InDelta(t, 4, *lag.WantedConsumers, 1)
+	})
+}

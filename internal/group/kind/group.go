@@ -44,8 +44,9 @@ type Group struct {
 	Commits trust.CommitMeter // of every kind of group, since lanes may be switched on and split at once
 }
 
-// MeterCommit takes a commit for [Group.Commits].
+// MeterCommit takes a commit for [Group.Commits] and [Loads.Throughput].
 func (g *Group) MeterCommit(c *event.Commit) {
+	g.meterThroughput()
 	if !g.Commits.Follows(c.MemberID, c.Generation, g.Leader.Now) {
 		return
 	}

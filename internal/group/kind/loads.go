@@ -20,6 +20,8 @@ type Loads struct {
 	// UnevenUntil is the time up to which the group counts as having a backlog that its members do not share.
 	UnevenUntil time.Duration
 	ListedAt    time.Duration // when a group that is no range group last asked for log ends
+	// Throughput is measured only while the group is served its rate limit.
+	Throughput balance.Throughput[LoadKey]
 }
 
 // Of returns the log of a partition, and adds it if it is missing.

@@ -1,6 +1,13 @@
 package kind
 
-import "github.com/coordinatord/coordinatord/internal/lane"
+import (
+	"math"
+
+	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/balance"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // MaxRate returns the records a second to which a group is limited; 0 if it is not. The limit lasts while lanes are switched on, and so
 // through a return to Kafka.
@@ -11,12 +18,53 @@ func (s *LaneState) MaxRate(group string) int32 {
 	return 0
 }
 
-// RateUse returns the measurement of a limited group; nil if there is none.
+// committedPart is the part of its limit that a group at that limit is sure to be seen committing.
+const committedPart = 0.75
+
+// RateUse returns the measurement of a limited group; nil if there is none. A client that fetches ahead is served the whole rate however
+// slow its application is, so the group's commits overrule what the daemons have served.
 func (g *Group) RateUse() *lane.RateUse {
+	use, t := g.servedRate(), &g.Loads.Throughput
+	if use != nil && use.Reached && g.Image != nil && t.Members == len(g.Image.Members) &&
+		0 < t.Rate && t.Rate < committedPart*float64(g.LaneState.MaxRate(g.Name)) {
+		use.Reached, use.Committed = false, math.Ceil(10*t.Rate)/10
+	}
+	return use
+}
+
+func (g *Group) servedRate() *lane.RateUse {
 	if use := g.Leader.Config.Lanes.RateUse; use != nil && g.LaneState.MaxRate(g.Name) > 0 {
 		return use(g.Name)
 	}
 	return nil
+}
+
+// meterThroughput follows the commits of a group for as long as it is served its limit.
+func (g *Group) meterThroughput() {
+	if use := g.servedRate(); use == nil || !use.Reached || g.Image == nil {
+		g.Loads.Throughput = balance.Throughput[LoadKey]{}
+		return
+	}
+	g.Loads.Throughput.Note(g.Leader.Now, len(g.Image.Members), g.Commits.Pace(g.Leader.Now, false).Interval, g.frontiers)
+}
+
+// frontiers returns a copy of the progress in each partition that has a committed offset.
+func (g *Group) frontiers() map[LoadKey]keyrange.Frontier {
+	all := make(map[LoadKey]keyrange.Frontier)
+	for _, t := range g.Image.Topics {
+		t.Each(func(partition int32, at image.Offset) {
+			key := LoadKey{Topic: t.Topic.Name, ID: t.Topic.ID, Partition: partition}
+			var f keyrange.Frontier
+			f.Reset(keyrange.Whole(), keyrange.Position{Offset: at.Offset})
+			if g.Image.IsRange() {
+				if p := g.Image.Ranges.Partition(key.Topic, key.ID, partition); p != nil {
+					f = p.Frontier.Clone()
+				}
+			}
+			all[key] = f
+		})
+	}
+	return all
 }
 
 // AtRate reports whether the group's limit may be what holds it back. A backlog then says nothing of its members or their shares.
