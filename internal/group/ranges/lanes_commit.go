@@ -66,6 +66,7 @@ type plainCommit struct {
 	mb      *member
 	c       *event.Commit
 	inTxn   bool
+	unnamed bool // a transaction that names no member
 	fenced  bool // the request has a classic member's present generation
 	entries []plainEntry
 	former  map[layout.Key][2]int64 // the lowest and highest offset of the numbers that the member does not hold

@@ -52,7 +52,11 @@ func (pc *plainCommit) passesMark(e *plainEntry) bool {
 	if !g.Leader.Config.Lanes.Fenced || e.Offset < 0 { // a negative offset is stored as the lane's own, or as the log start
 		return false
 	}
-	admitted, changed := g.LaneState.Marks.Commit(g.Name, g.PlaceOf(e.pi, e.slots), e.low, e.Offset)
+	commit := g.LaneState.Marks.Commit
+	if pc.unnamed {
+		commit = g.LaneState.Marks.CommitAnonymous
+	}
+	admitted, changed := commit(g.Name, g.PlaceOf(e.pi, e.slots), e.low, e.Offset)
 	if changed {
 		g.MarkExceeded()
 	}

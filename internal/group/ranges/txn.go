@@ -23,7 +23,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	}
 	pc := g.readPlainCommit(mb, &c.Commit)
 	if pc != nil {
-		pc.inTxn = true
+		pc.inTxn, pc.unnamed = true, anonymous
 		pc.fenced = !anonymous && mb.Profile == nil && c.Generation == mb.generation
 	}
 	r, codes, _ := g.rangeCommit(mb, &c.Commit, pc)

@@ -219,6 +219,15 @@ func (b *Book) Commit(group string, p Place, stored, offset int64) (admitted, ch
 	return false, b.exceed(m, offset, true)
 }
 
+// CommitAnonymous is [Book.Commit] for a transaction that names no member, and so may be that of a former owner. It is no breach by
+// itself: an owner that has sought forward also fetches there.
+func (b *Book) CommitAnonymous(group string, p Place, stored, offset int64) (admitted, changed bool) {
+	if m := b.Of(group, p); m != nil {
+		m.former = max(m.former, offset)
+	}
+	return b.Commit(group, p, stored, offset)
+}
+
 // mayBeLost reports whether a member may have been served more than its mark shows. An absent daemon admits no connection anew, so it
 // cannot have served a lane that was granted again since it went.
 func (b *Book) mayBeLost(m *Mark) bool {

@@ -135,6 +135,17 @@ func TestWhatACommitOf700Means(t *testing.T) {
 	}
 }
 
+func TestATransactionThatNamesNoMemberIsNoBreachByItself(t *testing.T) {
+	w := newWorld(t)
+	admitted, _ := w.CommitAnonymous("g", place, 500, 700)
+	require.False(t, admitted)
+	require.Nil(t, w.TakeBreach("g"))
+
+	w.Claim(&Claim{Reader: reader, Offset: 700}, true, w.now)
+	w.CommitAnonymous("g", place, 500, 700)
+	require.NotNil(t, w.TakeBreach("g"), "the owner fetches there too")
+}
+
 func TestTheAllowanceIsOneOffsetAfterTheStoredOne(t *testing.T) {
 	w := newWorld(t)
 	require.False(t, w.admits(501))
