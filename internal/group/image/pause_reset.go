@@ -236,6 +236,11 @@ func (st *State) takeHeld(im *Group, m *ResetMark, now int64) {
 
 func (m *ResetMark) isDue(now int64) bool { return m.Stage == CommitHeld && m.Due <= now }
 
+// HoldsCommit reports whether a partition's offset stands still only because a commit after a reset is in doubt.
+func (im *Group) HoldsCommit() bool {
+	return im.Reset != nil && slices.ContainsFunc(im.Reset.Marks, func(m ResetMark) bool { return m.Stage == CommitHeld })
+}
+
 // OwesSettling reports whether a [PauseUpdate] that settles would change the group, at a time in Unix milliseconds.
 func (im *Group) OwesSettling(now int64) bool {
 	return im.Reset != nil && (!im.hasAnyOf(im.Reset.Members) || slices.ContainsFunc(im.Reset.Marks, func(m ResetMark) bool { return m.isDue(now) }))

@@ -80,7 +80,8 @@ type GroupLag struct {
 	Amount
 	Name    string
 	Members int
-	Paused  bool       // by an operator
+	Paused  bool // by an operator
+	held    bool
 	Time    time.Time  // of the measurement
 	Topics  []TopicLag // by name; none: the group reads no topic, and has no lag
 

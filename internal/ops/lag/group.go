@@ -24,6 +24,7 @@ type Group struct {
 	Topics  []Topic    // by name
 	Order   order.Rule // of its steps, cuts and parks
 	Paused  bool       // by an operator, so it cannot stall
+	Held    bool       // see [image.Group.HoldsCommit]; that is no stall either
 	Readers progress.Readers
 	MaxRate int32      // in records a second; 0: the group is not limited
 	App     *scale.App // nil: the group is not that of an application that is scaled in place
@@ -57,7 +58,7 @@ type Step struct {
 
 // GroupOf copies a group's progress from its replicated state. lanesOn says that the next member of an empty group would resume its lanes.
 func GroupOf(im *image.Group, lanesOn bool) Group {
-	g := Group{Name: im.Name, Members: len(im.Members), Order: im.Order, Paused: im.IsPaused()}
+	g := Group{Name: im.Name, Members: len(im.Members), Order: im.Order, Paused: im.IsPaused(), Held: im.HoldsCommit()}
 	for i := range im.Members {
 		// Static members, and Kafka Streams with the classic protocol, stop without leaving.
 		if m := &im.Members[i]; m.InstanceID != nil || im.Protocol == consumerproto.StreamsAssignor {

@@ -118,7 +118,7 @@ func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupL
 		g.Name = groups[i].Name
 		g.Members = groups[i].Members
 		g.active = groups[i].Active
-		g.Paused = groups[i].Paused
+		g.Paused, g.held = groups[i].Paused, groups[i].Held
 		g.turnover = groups[i].Turnover
 		g.readers, g.maxRate = groups[i].Readers, groups[i].MaxRate
 		for j := range groups[i].Topics {

@@ -38,6 +38,11 @@ func TestStalls(t *testing.T) {
 			g.Topics[0].Whole = false
 			return g
 		}, nil},
+		"a commit that is held after a reset": {func(int) Group {
+			g := at(7, 1)
+			g.Held = true
+			return g
+		}, nil},
 		"a backlog":       {func(round int) Group { return at(int64(round), 1) }, nil},
 		"aborted records": {func(int) Group { return at(100, 1) }, nil},
 		"a stopped group": {func(round int) Group {
