@@ -187,8 +187,8 @@ func (a *app) enableLanes(ctx context.Context, client *laneClient, group string,
 		return err
 	}
 	if unknown == nil && g.KeylessSpread && !before.KeylessSpread && !update.KeylessSpread {
-		a.warnf("some daemon of the cluster has not started with this release, so the lanes spread the records without a key, as in v0.5.0; " +
-			"once all have, repeat the command with --keyless ordered --order-by ''")
+		a.warnf("the lanes go on spreading the records without a key, as in v0.5.0; to keep those in order, " +
+			"wait until all daemons run this release, and repeat the command with --keyless ordered --order-by ''")
 	}
 	report, err := client.check(ctx, group)
 	if err != nil {

@@ -90,6 +90,23 @@ func (im *Group) HasParks() bool {
 	return im != nil && im.Ranges != nil && slices.ContainsFunc(im.Ranges.Partitions, (*PartitionImage).HasParks)
 }
 
+// SkippedIn returns the slots within r that a skip has moved before they were lanes, of a partition that may be nil. A member would begin
+// at the offset of their neighbours, and get the skipped records after all.
+func (p *PartitionImage) SkippedIn(r keyrange.Range) (slots []Park) {
+	if p == nil {
+		return nil
+	}
+	for step, at := range p.Frontier.In(r) {
+		if step.Size() > 1 || at.LeaderEpoch != keyrange.NoLeaderEpoch || !p.FreeIn(step) {
+			continue
+		}
+		if low, _ := p.Frontier.Low(p.LaneAt(step.Lo)); low.Offset < at.Offset {
+			slots = append(slots, Park{Slot: step.Lo})
+		}
+	}
+	return slots
+}
+
 // Released reports whether a park has taken effect: no member can process or commit the slot's records.
 func (im *Group) Released(p *PartitionImage, k Park) bool {
 	return !im.ReadsWhole(p.Topic) && p.FreeIn(k.Range()) && !im.Undecided(p.Topic, p.Partition, k.Range())

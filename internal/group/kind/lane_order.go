@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/order"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // This file changes the rule by which a group's records get their slots. Say that an operator gives a split group --order-by none.
@@ -93,8 +94,16 @@ func (s *LaneState) wantedOrder(im *image.Group) order.Rule {
 
 // WhyOrderStays returns why a group cannot go over to a rule now; "" if it can, or has that rule.
 func (s *LaneState) WhyOrderStays(im *image.Group, to order.Rule) string {
-	if why := s.whyLanesStay(im, to); why != "" || im.Order == to || len(im.Members) == 0 || im.HasWorkers() {
+	if why := s.whyLanesStay(im, to); why != "" || im == nil || im.Order == to || im.HasWorkers() {
 		return why
+	}
+	for _, p := range im.UnevenPartitions() {
+		if p.SkippedIn(keyrange.Whole()) != nil {
+			return "records of a key in " + p.Topic + " were skipped, and would come back; start a consumer, and let it catch up first"
+		}
+	}
+	if len(im.Members) == 0 {
+		return ""
 	}
 	if topic := im.UnreadTopic(); topic != "" {
 		return "no member reads " + topic + ", whose keys are at different offsets; start one, or delete the group's offsets of that topic"

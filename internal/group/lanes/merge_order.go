@@ -30,11 +30,13 @@ func (mg *merger) limitOrderChange(m *merge, cp *copartitioned, laggards []lagga
 	}
 	limit := sharedHoldTime + m.slack + min(2*mg.group.Commits.Pace(mg.leader.Now, false).Interval, maxPatience)
 	took, gained, left := mg.leader.Now-s.since, v.slowest.offset-s.from.offset, s.hold-v.slowest.offset
-	if took < limit || gained <= 0 { // a lane that stands still is a case for a lift
+	if took <= 0 || gained <= 0 { // a lane that stands still is a case for a lift
 		return
 	}
-	if withinLimit := int64(float64(gained) * float64(limit) / float64(took)); left > withinLimit {
-		mg.lanes.PostponeOrder(mg.group.Name, mg.partitionOf(key), max(withinLimit, left/2))
+	// The shorter the measurement, the clearer must its verdict be.
+	spans := float64(limit) / float64(took)
+	if withinLimit := float64(gained) * spans; float64(left) > withinLimit*max(spans, 1) {
+		mg.lanes.PostponeOrder(mg.group.Name, mg.partitionOf(key), max(int64(withinLimit), left/2))
 		mg.host.Replan()
 	}
 }

@@ -25,24 +25,7 @@ func (pl *Planner) forcesLanes(key layout.Key) bool {
 }
 
 func needsCut(pi *image.PartitionImage) bool {
-	return pi.HasParks() || skippedIn(pi, keyrange.Whole()) != nil
-}
-
-// skippedIn returns the slots within r that a skip has moved before they were lanes, of a partition that may be nil. A member would begin
-// at the offset of their neighbours, and get the skipped records after all.
-func skippedIn(pi *image.PartitionImage, r keyrange.Range) (slots []image.Park) {
-	if pi == nil {
-		return nil
-	}
-	for step, at := range pi.Frontier.In(r) {
-		if step.Size() > 1 || at.LeaderEpoch != keyrange.NoLeaderEpoch || !pi.FreeIn(step) {
-			continue
-		}
-		if low, _ := pi.Frontier.Low(pi.LaneAt(step.Lo)); low.Offset < at.Offset {
-			slots = append(slots, image.Park{Slot: step.Lo})
-		}
-	}
-	return slots
+	return pi.HasParks() || pi.SkippedIn(keyrange.Whole()) != nil
 }
 
 // whyNotCut returns why a co-partitioned set cannot get the lanes that it needs; "" if it can. Unlike a split for load, such a cut does not
@@ -138,7 +121,7 @@ func (g *common) parksOf(cp *copartitioned, r keyrange.Range) (parks []image.Par
 	for _, key := range cp.keys {
 		parks = append(parks, g.partitionOf(key).ParksIn(r)...)
 		if cp.forced {
-			parks = append(parks, skippedIn(g.partitionOf(key), r)...)
+			parks = append(parks, g.partitionOf(key).SkippedIn(r)...)
 		}
 	}
 	slices.SortFunc(parks, func(a, b image.Park) int { return cmp.Compare(a.Slot, b.Slot) })

@@ -180,7 +180,8 @@ func TestAChangeOfTheOrderStopsNoKeyForALaneThatIsFarBehind(t *testing.T) {
 	w.slowKey, w.rate = badKey, 20 // its lane does half of its work
 	w.run(5 * time.Minute)
 	require.Zero(t, w.setOrder(lane.Options{OrderBy: "none"}))
-	w.run(time.Minute)
+	w.run(15 * time.Second)
+	require.Contains(t, w.notes(), "has nearly caught up", "a lane that is minutes behind is judged at once")
 	for range 10 {
 		w.run(30 * time.Second)
 		require.Contains(t, w.processed[len(w.processed)-laneKeys:], 1, "the newest records are processed")
@@ -250,4 +251,20 @@ func TestAParkInAStoppedGroupIsMeantByItsNextOrder(t *testing.T) {
 	park.OrderBy = "header:invoice"
 	require.Zero(t, w.changePark(park))
 	require.Equal(t, "header:invoice", w.order().String())
+}
+
+func TestASkipInAStoppedGroupOutlastsAChangeOfTheOrder(t *testing.T) {
+	w := newLaneWorld(t)
+	w.add(1)
+	w.run(10 * time.Second)
+	w.keep(0)
+	require.Zero(t, w.changePark(event.ChangePark{Op: image.OpPark, Slot: slotOf(badKey), OrderBy: "key"}))
+	w.run(10 * time.Second)
+	require.Zero(t, w.changePark(event.ChangePark{Op: image.OpSkip, Slot: slotOf(badKey), OrderBy: "key", To: 1 << 20}))
+	skipped := w.part(0).Frontier.At(slotOf(badKey)).Offset
+	require.Greater(t, skipped, w.part(0).Frontier.LowWatermark().Offset)
+
+	require.Contains(t, w.setOrder(lane.Options{OrderBy: "none"}).Message, "were skipped")
+	w.run(10 * time.Second)
+	require.Equal(t, skipped, w.part(0).Frontier.At(slotOf(badKey)).Offset)
 }
