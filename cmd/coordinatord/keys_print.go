@@ -97,11 +97,12 @@ func parkedRow(k *laneconfig.ParkedKey) []any {
 		return n
 	}
 	state, waiting := "parked", optional(k.WaitingRecords)
-	if k.Retry != nil && k.Retry.State == string(image.RetryRunning) {
+	switch {
+	case k.Retry != nil && k.Retry.State == string(image.RetryRunning):
 		state = k.Retry.State
-	} else if k.Delivering {
+	case k.Delivering:
 		state = "delivering"
-	} else if k.Revoking {
+	case k.Revoking:
 		state = "revoking"
 	}
 	if k.Estimated {

@@ -33,12 +33,12 @@ type Retries struct {
 // SkipsPerHour returns the bound that is in force.
 func (r Retries) SkipsPerHour() int { return int(cmp.Or(r.MaxSkips, DefaultMaxSkips)) }
 
-func (r Retries) none() bool { return len(r.RetryAfter) == 0 && r.SkipTo == "" && r.MaxSkips == 0 }
+func (r Retries) noRetries() bool { return len(r.RetryAfter) == 0 && r.SkipTo == "" && r.MaxSkips == 0 }
 
 // SkipNeedsRetries refuses a policy that would skip a record without a retry.
 const SkipNeedsRetries = "--then-skip-to needs --retry-after, since a record is skipped only after its retries have failed; to end the policy, set both to ''"
 
-func (r Retries) validate() error {
+func (r Retries) validateRetries() error {
 	if len(r.RetryAfter) > MaxRetries {
 		return fmt.Errorf("a key can be retried at most %d times", MaxRetries)
 	}

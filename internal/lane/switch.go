@@ -58,7 +58,7 @@ func (o Options) Order() order.Rule {
 
 // FitV1 reports whether v0.5.0 has all of these options, or behaves as they say.
 func (o Options) FitV1() bool {
-	return !o.NoBalance && (o.OrderBy == "" || o.OrderBy == "key") && o.MaxRate == 0 && o.Retries.none()
+	return !o.NoBalance && (o.OrderBy == "" || o.OrderBy == "key") && o.MaxRate == 0 && o.noRetries()
 }
 
 // IsZero reports whether no option is set.
@@ -67,7 +67,7 @@ func (o Options) IsZero() bool { return !o.Merge && o.fitMode() }
 // fitMode reports whether a mode can stand for the options.
 func (o Options) fitMode() bool {
 	return !o.Force && !o.NoMerge && !o.NoBalance && len(o.DeadLetterTopics) == 0 && o.ParkAfter == 0 &&
-		o.OrderBy == "" && !o.KeylessSpread && o.MaxRate == 0 && o.Retries.none()
+		o.OrderBy == "" && !o.KeylessSpread && o.MaxRate == 0 && o.noRetries()
 }
 
 // Validate returns an error unless each option is within its bounds, and the dead-letter topics are legal names, sorted and distinct.
@@ -78,7 +78,7 @@ func (o Options) Validate() error {
 	if o.MaxRate < 0 {
 		return errors.New("the rate must be a positive number of records a second, or 0 for no limit")
 	}
-	if err := o.Retries.validate(); err != nil {
+	if err := o.validateRetries(); err != nil {
 		return err
 	}
 	if o.ParkAfter != 0 && (o.ParkAfter < MinParkAfter || o.ParkAfter > MaxParkAfter) {

@@ -31,7 +31,7 @@ func laneOrder(ctx context.Context, r *laneRig) error {
 // ordered prepares a trial whose lanes, and whose oracle, follow an order.
 func (r *laneRig) ordered(ctx context.Context, label string, partitions int, by string, value func(index int) *string) (*trial, error) {
 	t := r.lanes(label, partitions)
-	t.orders = []oracle.Order{{Span: oracle.Span{To: math.MaxInt64}, Value: func(_ int32, index int64) *string { return value(int(index)) }}}
+	t.orders = []oracle.Order{{To: math.MaxInt64, Value: func(_ int32, index int64) *string { return value(int(index)) }}}
 	return t, orderBy(ctx, t.addr, t.name, by)
 }
 

@@ -49,7 +49,7 @@ func TestAProducerThatChoosesPartitionsKeepsThemWhole(t *testing.T) {
 		before := b.fetchedBytes()
 		require.Positive(t, before)
 		time.Sleep(3 * time.Minute)
-		require.Equal(t, before, b.fetchedBytes(), "a topic at rest is sampled once")
+		require.InDelta(t, before, b.fetchedBytes(), 0, "a topic at rest is sampled once")
 
 		tr.Configure(laneconfig.OrderBy, "key")
 		time.Sleep(30 * time.Second)

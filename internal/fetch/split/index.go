@@ -52,7 +52,7 @@ func (s *Splitter) Index() (pieces [][]byte, x *Index) {
 
 // Serves reports whether the records of an index from [Splitter.Index] have the same slots under a rule of order.
 func (x *Index) Serves(rule order.Rule) bool {
-	return rule.By == order.Key && !(rule.Together && x.keyless)
+	return rule.By == order.Key && (!rule.Together || !x.keyless)
 }
 
 // Reindex returns the index of the present chunk with the slots of a rule of order. x is the result of [Splitter.Index].

@@ -78,7 +78,7 @@ func (s *LaneState) orderRecord(im *image.Group, a *adoption) (r *image.LaneOrde
 func (s *LaneState) keyedSearchOf(im *image.Group, a *adoption, p *image.PartitionImage) *keyedSearch {
 	key, low := event.GroupPartition{Group: im.Name, Topic: p.Topic, ID: p.ID, Partition: p.Partition}, p.Frontier.LowWatermark().Offset
 	if search := a.searches[key]; search == nil || low < search.From || search.done && low > search.To {
-		a.searches[key] = &keyedSearch{KeyedSpan: image.KeyedSpan{Topic: p.Topic, ID: p.ID, Partition: p.Partition, From: low, To: low}}
+		a.searches[key] = &keyedSearch{Topic: p.Topic, ID: p.ID, Partition: p.Partition, From: low, To: low}
 		s.leader.Effects.Lanes.BacklogsDue = true
 	}
 	return a.searches[key]
@@ -140,12 +140,11 @@ func (s *LaneState) TakeOrderLookup(b *event.Backlog) {
 		return
 	}
 	search := a.searches[b.GroupPartition]
-	switch {
-	case b.Code == image.TopicAuthorizationFailed, b.Code == image.UnknownTopicOrPartition, b.Code == image.UnknownTopicID:
-		search.done = true
-	case b.Code == image.None:
+	if b.Code == image.None {
 		search.To = max(r.Next.Offset, b.Start)
 		search.done = r.Pending && !r.Lost || r.Refused != "" || search.To >= b.Limit
+	} else if slices.Contains([]image.Code{image.TopicAuthorizationFailed, image.UnknownTopicOrPartition, image.UnknownTopicID}, b.Code) {
+		search.done = true
 	}
 	if search.done {
 		s.Tables.Wake(b.Group)
