@@ -23,7 +23,7 @@ func (a *app) streamsCommand() *cobra.Command {
 		Short: "Give a Kafka Streams application more tasks than partitions",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(a.streamsScaleCommand(), a.streamsEndRetentionCommand(), a.streamsExportCommand(), a.streamsForgetCommand())
+	cmd.AddCommand(a.streamsScaleCommand(), a.streamsUndoCommand(), a.streamsEndRetentionCommand(), a.streamsExportCommand(), a.streamsForgetCommand())
 	return cmd
 }
 

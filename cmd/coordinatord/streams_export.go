@@ -29,14 +29,14 @@ func (a *app) streamsExportCommand() *cobra.Command {
 	f := exportFlags{flag: exportFlag}
 	cmd := &cobra.Command{
 		Use:   "export APP --to host:port",
-		Short: "Take a scaled application back to plain Kafka",
+		Short: "Grow the inputs of a scaled application, and take it to plain Kafka",
 		Long: `Pause the producers, let the application catch up, and stop it. The command grows
 its inputs to a real partition for each task, commits its offsets at Kafka, and
 removes the daemon's record. Then restart the producers, and start the
 application with Kafka in bootstrap.servers, with the same id and disks.
 
 The inputs grow for all their readers, and cannot shrink. To leave them as they
-are, use views move --streams. After a failure, run the same command again.`,
+are, use streams undo. After a failure, run the same command again.`,
 		Args: oneApplication,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			f.groups = args

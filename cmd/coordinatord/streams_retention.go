@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,23 +20,24 @@ type retentionFlags struct {
 
 // retentionReport is the JSON output of streams end-retention.
 type retentionReport struct {
-	Application string                  `json:"application"`
-	Executed    bool                    `json:"executed"`
-	Changelogs  []mover.RaisedRetention `json:"changelogs"`
+	Application string `json:"application"`
+	Executed    bool   `json:"executed"`
+	mover.Retained
 }
 
 func (a *app) streamsEndRetentionCommand() *cobra.Command {
 	var f retentionFlags
 	cmd := &cobra.Command{
 		Use:   "end-retention APP",
-		Short: "End the long retention of tombstones after a scaling",
+		Short: "Delete the backup of a scaling, and end the long retention of tombstones",
 		Long: `A scaling raises delete.retention.ms of the changelogs, so that an instance with
 an older disk still learns which entries have moved. This command sets the
-original value again. The application may run meanwhile.
+original value again, and deletes the backup, so that streams undo --rewind is no
+longer possible. The application may run meanwhile.
 
-First wipe each state directory that has not caught up since the last scaling,
-as on a stopped host or in a snapshot. Kafka Streams would not notice that it has
-missed tombstones, and would keep stale entries.`,
+First wipe each state directory that has not caught up since the last scaling
+or undo, as on a stopped host or in a snapshot. Kafka Streams would not notice
+that it has missed tombstones, and would keep stale entries.`,
 		Args: oneApplication,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			return f.withDaemon(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
@@ -56,12 +58,12 @@ missed tombstones, and would keep stale entries.`,
 
 func (a *app) endRetention(ctx context.Context, client *kgo.Client, name string, f *retentionFlags) error {
 	application := mover.NewApplication(client, name)
-	raised, err := application.RaisedRetentions(ctx)
+	retained, err := application.Retained(ctx)
 	if err != nil {
 		return err
 	}
-	plan := retentionReport{name, false, raised}
-	if f.dryRun || len(raised) == 0 {
+	plan := retentionReport{name, false, retained}
+	if f.dryRun || len(retained.Changelogs)+len(retained.Topics) == 0 {
 		return a.printRetention(f.output, plan)
 	}
 	if !f.yes {
@@ -79,6 +81,13 @@ func (a *app) endRetention(ctx context.Context, client *kgo.Client, name string,
 func (a *app) printRetention(output format, r retentionReport) error {
 	if output == formatJSON {
 		return a.printJSON(r)
+	}
+	if len(r.Topics) > 0 {
+		heading := "To be deleted, which ends streams undo --rewind"
+		if r.Executed {
+			heading = "Deleted"
+		}
+		fmt.Fprintf(a.stdout, "%s: %s\n\n", heading, strings.Join(r.Topics, ", "))
 	}
 	if len(r.Changelogs) == 0 {
 		_, err := fmt.Fprintf(a.stdout, "No changelog of %s has a raised delete.retention.ms.\n", r.Application)

@@ -44,9 +44,9 @@ func (a *app) streamsScaleCommand() *cobra.Command {
 meanwhile. Its changelogs grow, and each entry moves to its new task. Processing
 pauses for the last step. A sub-topology that cannot be divided can keep its tasks.
 
-This cannot be undone, so choose a small factor, which you can double later, and
-begin with --dry-run. That lists all refusals, and the command with the flags
-that they ask for. After any failure, run the same command again.`,
+Begin with --dry-run. That lists all refusals, and the command with the flags
+that they ask for. After any failure, run the same command again. The first
+scaling makes a backup, and streams undo is the way back.`,
 		Args: oneApplication,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			if err := f.check(); err != nil {
@@ -96,6 +96,8 @@ that they ask for. After any failure, run the same command again.`,
 	onlyOnCommandLine(cmd, "factor", "tombstone-retention", "dry-run", "yes", "store", "repartition", "input", "assume-plain-topology", "assume-earliest",
 		"assume-unjoined", "accept-late-records", "accept-unordered", "accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
 	onlyOnCommandLine(cmd, "store-key", "assume-no-stream-partitioner")
+	fs.BoolVar(&f.request.NoBackup, "no-backup", false, "do not copy the state for streams undo --rewind")
+	onlyOnCommandLine(cmd, "no-backup")
 	f.kafkaFlags(cmd)
 	f.unlimitedTime(cmd)
 	return cmd
@@ -170,13 +172,17 @@ func (a *app) printScaling(output format, r scaleReport) error {
 		fmt.Fprintf(a.stdout, "\nStores for each instance: %d, without standbys (running instances: %d). In all there are %d instead of %d, each with its own memory and files.\n",
 			l.PerInstance, l.Instances, l.After, l.Before)
 	}
+	if b := r.Backup; b != nil {
+		fmt.Fprintf(a.stdout, "\nBackup for streams undo --rewind: %s before compression and replication, in the topics %s. To delete it later: %s\n",
+			byteSize(b.Bytes), b.Topics, b.Delete)
+	}
 	a.printList("Note", r.Warnings)
 	summary := fmt.Sprintf("%s has %d tasks for each partition.%s", r.Application, r.Factor, keptSentence(r.Inputs))
 	if r.Pause > 0 {
 		summary += fmt.Sprintf(" Its tasks were held for %.1f s.", float64(r.Pause)/1000)
 	}
 	if !r.Executed {
-		a.printList("This cannot be undone", r.Irreversible)
+		a.printList("Lasting effects", r.Irreversible)
 		summary = fmt.Sprintf("Expected pause: about %.0f s. Nothing has been changed.", float64(r.ExpectedPause)/1000)
 	}
 	switch {

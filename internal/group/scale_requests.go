@@ -52,7 +52,7 @@ func (m *Machine) checkScope(group, clientID string, isStreams bool, fatal image
 // pastCutover reports whether a group's offsets must stay as they were at the cutover.
 func (m *Machine) pastCutover(group string) bool {
 	app := m.image.App(group)
-	return app != nil && app.Phase >= scale.Cut
+	return app != nil && app.Phase >= scale.Cut && app.Phase != scale.Undoing // an undo commits the offsets of real partitions
 }
 
 // refuseIfScaled answers a request that a scaled application forbids, and reports whether it did.

@@ -114,6 +114,8 @@ var measurements = slices.Concat([]measurement{
 	{"streams-speed", streamsSpeed},
 	{"streams-scale-speed", inStore.scaleSpeed},
 	{"streams-scale-pause", inStore.scalePause},
+	{"streams-scale-backup", inStore.backupPause},
+	{"streams-undo", inStore.undoSpeed},
 	{"streams-scale-memory", inStore.scaleMemory},
 	{"streams-scale-buffer-speed", inBuffer.scaleSpeed},
 	{"streams-scale-buffer-pause", inBuffer.scalePause},

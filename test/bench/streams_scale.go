@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -207,9 +208,9 @@ func (e *env) expireFirst(ctx context.Context, topic string) error {
 	return errors.Join(err, deleted.Error())
 }
 
-func (d *viewDaemon) scale(ctx context.Context, s streamsSpec) (peakMiB float64, err error) {
+func (d *viewDaemon) scale(ctx context.Context, s streamsSpec, flags ...string) (peakMiB float64, err error) {
 	args := []string{"streams", "scale", s.id, "--factor", fmt.Sprint(scaleFactor), "--assume-earliest"}
-	return d.command(ctx, append(args, s.state.flags()...)...)
+	return d.command(ctx, slices.Concat(args, s.state.flags(), flags)...)
 }
 
 // command runs an operator's command, and returns its peak resident memory. That of wait4 would include this process's.

@@ -32,7 +32,7 @@ func (st *State) applyScaledApp(r *ScaledApp) Outcome {
 	}
 	// Without an old record this is the first one, with the factor 1, or a restored one, whose group has its offsets already.
 	if old != nil && im != nil {
-		if im.Staged != nil && r.Factor != old.Factor || r.Phase == scale.Cut && im.Undrained() != "" {
+		if im.Staged != nil && r.Factor != old.Factor || (r.Phase == scale.Cut || r.Phase == scale.Undoing) && im.Undrained() != "" {
 			return Outcome{Code: UnstableOffsetCommit, Stale: true}
 		}
 		st.renumberOffsets(im, old, r.App)
@@ -46,6 +46,9 @@ func (st *State) applyScaledApp(r *ScaledApp) Outcome {
 func (st *State) renumberOffsets(im *Group, old, next *scale.App) {
 	for _, o := range slices.Clone(im.Topics) {
 		before, after := inputOf(old, o), inputOf(next, o)
+		if next.Phase == scale.Undoing {
+			after = nil // as when the record is removed
+		}
 		switch {
 		case before != nil && after != nil && before.ID == after.ID && (after.Growths > before.Growths || len(after.Levels) < len(before.Levels)):
 			st.followGrowth(o, before, after, next)

@@ -151,7 +151,7 @@ func (m *Machine) holdOffJoin(r *Result) Action {
 
 func (m *Machine) keepWaiting() Action {
 	if m.view.Scaled { // Kafka's offsets are those of before the scaling
-		return m.stay(2*guardPoll, "an instance waits at Kafka, where it cannot run: stop it; a scaled application returns only by streams export")
+		return m.stay(2*guardPoll, "an instance waits at Kafka, where it cannot run: stop it; a scaled application returns only by streams undo")
 	}
 	return m.stay(2*guardPoll, "a member waits at Kafka until the group is empty on the daemon: "+m.view.Own.Bound)
 }

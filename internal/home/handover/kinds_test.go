@@ -31,7 +31,7 @@ func TestKafkaNeverBecomesTheHomeOfAScaledApplication(t *testing.T) {
 	ops, _ := decisions(&m, stopped(home.Guarded), newcomer)
 	require.NotContains(t, ops, Store)
 	require.NotContains(t, ops, Leave)
-	require.Contains(t, m.Reason(), "streams export")
+	require.Contains(t, m.Reason(), "streams undo")
 
 	// The newcomer has joined while the guard member of the empty group was leaving.
 	_, a := decisions(new(Machine), stopped(home.Returning), newcomer)

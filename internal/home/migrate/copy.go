@@ -142,7 +142,7 @@ func (c *Copier) daemon() Side {
 // to the group's configs.
 func (c *Copier) refuseScaled(ctx context.Context, group string) error {
 	if status, _ := (scaleclient.Client{Daemon: c.daemon().Client.Client}).Status(ctx, group); status.App != nil {
-		return errors.New("the application is scaled in place: coordinatord streams export takes it to Kafka")
+		return errors.New("the application is scaled in place: coordinatord streams undo takes it to Kafka")
 	}
 	return nil
 }

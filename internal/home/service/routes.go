@@ -182,7 +182,7 @@ func (svc *Service) Describe(group string, onKafka bool) httpapi.GroupHome {
 	case !onKafka && mirror.Stopped(group):
 		h.Phase, h.Reason = httpapi.PhaseMirrorStopped, "another client has used its group on Kafka, whose offsets are no longer the daemon's"
 	case h.Reason == "" && svc.node.Loop().HasApp(group):
-		h.Reason = "it is scaled in place, and returns to Kafka only by streams export"
+		h.Reason = "it is scaled in place, and returns to Kafka only by streams undo"
 	case h.Reason != "" || !svc.cfg.Settings.Adopts():
 	case onKafka && !svc.Takes(group):
 		h.Reason = "--coordinate-groups does not name it; lanes enable would add it"

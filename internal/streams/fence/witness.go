@@ -45,6 +45,8 @@ func Lost(record *scale.App, witnessed int32) bool {
 		return false
 	case record == nil:
 		return witnessed > 1
+	case record.Phase == scale.Undoing: // the command deletes the witnesses before it removes the record
+		return false
 	case record.Phase == scale.Copied:
 		return witnessed > record.Target
 	}

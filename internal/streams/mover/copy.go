@@ -58,9 +58,14 @@ func (p *Plan) Copy(ctx context.Context, client *kgo.Client) (err error) {
 			return fmt.Errorf("cannot create the topic %s: %w", t.Copy, unwrapShards(err))
 		}
 	}
+	c, err := newCopier(client, "", logwrite.StepBytes)
+	if err != nil {
+		return err
+	}
+	defer c.close()
 	for i := range topics {
-		if err := topics[i].copy(ctx, client); err != nil {
-			return fmt.Errorf("cannot copy the topic %s: %w", topics[i].Name, err)
+		if err := c.copy(ctx, &topics[i]); err != nil {
+			return err
 		}
 	}
 	if err := p.unchanged(ctx, client); err != nil {

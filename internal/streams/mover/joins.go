@@ -177,7 +177,7 @@ func (e *Export) refuseJoins() error {
 	for _, in := range e.App.Inputs {
 		if j, _ := fkjoin.Of(in.Topic); in.Topic == j.Responses && !in.Retired && e.App.Divided(in.Topic) != nil {
 			return fmt.Errorf("the subscriptions of its foreign-key join name the %d partitions of %s, so that topic cannot grow. To keep the inputs' size instead, run: %s",
-				in.Partitions, in.Topic, moveCommand(e.App))
+				in.Partitions, in.Topic, e.App.UndoCommand())
 		}
 	}
 	return nil

@@ -59,7 +59,7 @@ func TestSubscriptionsFollowTheirForeignKeyThroughCrashes(t *testing.T) {
 				a.scales(factor)
 				require.True(t, a.record().Divided("app-"+responses).Repartition)
 			}
-			a.refusesExport("views move --streams --group app --to names --to orders")
+			a.refusesExport("streams undo app")
 		})
 	}
 }

@@ -91,10 +91,18 @@ func (m *Move) inherit(topic string, tasks, classes int32) ([]string, error) {
 		inherited[class], ok = taskmeta.Merge(all)
 		if !ok {
 			return nil, fmt.Errorf("the tasks that read %s have emitted final results (onWindowClose) up to different times, so that merging them would repeat "+
-				"or omit some: use a view whose number of partitions is a multiple of %d", topic, tasks)
+				"or omit some: %s", topic, m.remedy("use --rewind, or let each task get a record of the same time", tasks))
 		}
 	}
 	return inherited, nil
+}
+
+// remedy returns the advice for tasks that cannot be merged. An undo keeps the id, and has no choice of sizes.
+func (m *Move) remedy(forUndo string, tasks int32) string {
+	if m.From == m.To {
+		return forUndo
+	}
+	return fmt.Sprintf("use a view whose number of partitions is a multiple of %d", tasks)
 }
 
 // metadataByTask returns the metadata of a topic's tasks, with the times up to which they have really emitted. A task does not commit a
@@ -235,9 +243,9 @@ func (a *aligner) visit(r *kgo.Record) error {
 	case a.grown && r.Key != nil && layout.DefaultPartition(r.Key, to.Partitions) != r.Partition:
 		a.misplaced.Add(r)
 	case read:
-		remedy := "let the application catch up, then stop it"
+		remedy := "pause the producers, let the application catch up, then stop it"
 		if a.grown {
-			remedy = fmt.Sprintf("use a view whose number of partitions is a multiple of %d", from.Partitions*from.Factor)
+			remedy = a.remedy("reset the application, and run streams forget", from.Partitions*from.Factor)
 		}
 		return fmt.Errorf("partition %d of %s would resume at the unread offset %d, and so read offset %d again, which would count twice: %s", v, to.Name, first, r.Offset, remedy)
 	}

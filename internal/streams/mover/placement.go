@@ -65,7 +65,7 @@ func (e *Export) refusePinned() error {
 	for _, name := range slices.Sorted(maps.Keys(e.journal.Stores)) {
 		if e.journal.Stores[name].Pinning != 0 {
 			return fmt.Errorf("%s follows producers with another partitioner than the Java client's default. In a grown input their records would miss "+
-				"the state of their key, and no flag overrules that. To keep the inputs' size instead, run: %s", name, moveCommand(e.App))
+				"the state of their key, and no flag overrules that. To keep the inputs' size instead, run: %s", name, e.App.UndoCommand())
 		}
 	}
 	return nil

@@ -59,7 +59,7 @@ func TestTheJournalRemembersAnotherPartitioner(t *testing.T) {
 	a.stops()
 	a.purge("orders", 0, -1)
 	a.purge("orders", 1, -1)
-	a.refusesExport("views move --streams --group app --to orders")
+	a.refusesExport("streams undo app")
 	require.ErrorContains(t, a.command(nil).export(true), "no flag overrules that")
 	a.group.Members = 1
 	a.scales(4)

@@ -20,6 +20,9 @@ var seed = maphash.MakeSeed()
 
 // place returns the partition of the copy for a record of the original; false if its key is not of the topic's kind.
 func (t *Topic) place(r *kgo.Record) (int32, bool) {
+	if t.placing != nil {
+		return t.placing(r)
+	}
 	if t.Kind == Keep {
 		return r.Partition, true
 	}
@@ -43,9 +46,12 @@ func (t *Topic) eachPage(ctx context.Context, client *kgo.Client, partition int3
 // target describes the copy to a writer.
 func (t *Topic) target() *logwrite.Target {
 	target := &logwrite.Target{
-		Topic: t.Copy, Partitions: t.Partitions, Written: t.written,
+		Topic: t.Copy, Partitions: t.Partitions, Written: t.written, Transactional: t.transactional,
 		MaxBatchBytes: t.settings.maxBatchBytes, Compacted: t.settings.compacted, Deleted: t.settings.deleted, AppendTime: t.settings.appendTime,
 		Misplaced: func(r *kgo.Record) bool {
+			if t.placing != nil { // it may go by the partition of the original
+				return false
+			}
 			partition, ok := t.place(r)
 			return !ok || r.Key != nil && partition != r.Partition
 		},
@@ -56,32 +62,10 @@ func (t *Topic) target() *logwrite.Target {
 	return target
 }
 
-// copy copies the records of a topic to a new one, keeping the order of each key, and reads them back.
-func (t *Topic) copy(ctx context.Context, client *kgo.Client) error {
-	w, err := logwrite.New(client, "", logwrite.StepBytes)
-	if err != nil {
-		return err
-	}
-	defer w.Producer.Close()
-	t.written = make([]int64, t.Partitions)
-	for p, e := range t.extents {
-		err := t.eachPage(ctx, client, int32(p), e, func(records []*kgo.Record, _ int64) error {
-			if err := t.writeCopies(ctx, w, records); err != nil || !w.Due() {
-				return err
-			}
-			return w.Verify(ctx)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return w.Verify(ctx)
-}
-
 // writeCopies writes each record to its partition of t.Copy, unless it is there. It takes the records over.
 func (t *Topic) writeCopies(ctx context.Context, w *logwrite.Writer, records []*kgo.Record) error {
 	w.Count(records)
-	target, isBuffer := t.target(), t.isBuffer()
+	target, isBuffer := t.target(), t.buffered || t.isBuffer()
 	for _, r := range records {
 		if t.own.omits(r) {
 			continue

@@ -46,7 +46,7 @@ func (a Application) PlanExport(ctx context.Context, kafka *kgo.Client, acceptMi
 	if err := e.awaitGuardMember(ctx, kafka); err != nil {
 		return nil, err
 	}
-	return e, errors.Join(e.refuseOthers(ctx), e.growInputs(ctx, onlyValidate), e.checkRemoval(ctx, e.snapshot, e.witnesses(e.details)))
+	return e, errors.Join(e.refuseOthers(ctx), e.growInputs(ctx, onlyValidate), e.checkRemoval(ctx, e.snapshot, e.leftovers()))
 }
 
 // awaitGuardMember waits until Kafka's group is empty. The daemon's guard member leaves it a moment after the last instance's session has ended.
@@ -91,7 +91,7 @@ func (e *Export) Run(ctx context.Context) error {
 	}
 	err := e.commitAt(ctx, e.admin, old)
 	if err == nil {
-		err = e.removeRecord(ctx, e.witnesses(e.details))
+		err = e.removeRecord(ctx, e.leftovers())
 	}
 	if err != nil {
 		return fmt.Errorf("the application can start at Kafka, but the daemon still has its record; run the same command again: %w", err)
@@ -102,10 +102,15 @@ func (e *Export) Run(ctx context.Context) error {
 	return nil
 }
 
-func (e *Export) commitAt(ctx context.Context, side *kadm.Client, offsets kadm.Offsets) error {
-	size := func(o kadm.Offset) int { return commitsize.Of(e.name, o.Topic, o.Metadata) }
+// leftovers returns the topics that an export deletes. The backup fits the inputs only as they were.
+func (e *Export) leftovers() []string {
+	return slices.Concat(e.witnesses(e.details), journal.ForBackup.Topics(e.name, e.details))
+}
+
+func (a Application) commitAt(ctx context.Context, side *kadm.Client, offsets kadm.Offsets) error {
+	size := func(o kadm.Offset) int { return commitsize.Of(a.name, o.Topic, o.Metadata) }
 	send := func(part []kadm.Offset) error {
-		return side.CommitAllOffsets(ctx, e.name, kadm.OffsetsList(part).Offsets())
+		return side.CommitAllOffsets(ctx, a.name, kadm.OffsetsList(part).Offsets())
 	}
 	return retry(ctx, func() error { return commitsize.Commit(new(commitsize.Limit), offsets.Sorted(), size, send) })
 }
@@ -207,7 +212,7 @@ func (e *Export) planInput(ctx context.Context, m *Move, in scale.Input, grown b
 			case !read && !grown:
 				return errors.New("a record is unread: pause the producers, let the application catch up, and stop it")
 			case read && r.Offset > begins[p]:
-				return errors.New("a record was read, but an earlier one was not, so it would count twice: use views move --streams")
+				return errors.New("a record was read, but an earlier one was not, so it would count twice: let the application catch up, and use streams undo")
 			case !grown && misplaced(in.Partitions), !read && misplaced(v.Size()):
 				return errors.New("a record is not where the default partitioner puts its key. Such records would reach a task without the state of their key: " +
 					"add --accept-misplaced-records if that does no harm")
@@ -239,7 +244,7 @@ func (e *Export) refuseOthers(ctx context.Context) error {
 		for _, in := range e.divided() {
 			theirs := status.App.Divided(in.Topic)
 			if theirs != nil && !theirs.Retired && (status.Members > 0 || theirs.Factor(status.App.Target) != in.Factor(e.App.Factor)) {
-				return fmt.Errorf("the scaled application %s also reads %s: give both one factor, stop both and export both, or use views move --streams", other.name, in.Topic)
+				return fmt.Errorf("the scaled application %s also reads %s: give both one factor, stop both and export both, or use streams undo", other.name, in.Topic)
 			}
 		}
 	}
@@ -265,8 +270,8 @@ func (a Application) checkRemoval(ctx context.Context, s snapshot, topics []stri
 
 // removeRecord deletes topics first: the daemons hold an application that has a witness and no record.
 func (a Application) removeRecord(ctx context.Context, topics []string) error {
-	if err := retry(ctx, func() error { return remove(ctx, a.admin, topics) }); err != nil {
-		return fmt.Errorf("cannot delete a topic: %w", err)
+	if err := a.removeTopics(ctx, topics); err != nil {
+		return err
 	}
 	return a.changeToNone(ctx, execute)
 }
@@ -283,16 +288,18 @@ func (a Application) changeToNone(ctx context.Context, m mode) error {
 	})
 }
 
-// Forget removes the record, the witnesses and the journal of a stopped application whose changelogs are deleted. It reports whether there
+// Forget removes the record, the witnesses, the journal and the backup of a stopped application whose changelogs are deleted. It reports whether there
 // were any.
 func (a Application) Forget(ctx context.Context) (bool, error) {
 	s, err := a.look(ctx)
-	if err != nil && !errors.Is(err, errRestored) {
+	if err != nil && !errors.Is(err, errRestored) && !errors.Is(err, errUndoing) {
 		return false, err
 	}
-	topics := a.witnesses(s.details)
-	if s.details.Has(journal.Topic(a.name)) {
-		topics = append(topics, journal.Topic(a.name))
+	topics := slices.Concat(a.traces(s.details), journal.ForBackup.Topics(a.name, s.details), journal.ForUndo.Topics(a.name, s.details))
+	if errors.Is(err, errUndoing) {
+		if err := a.refuseHalfUndone(ctx, s); err != nil {
+			return false, err
+		}
 	}
 	if s.App == nil && len(topics) == 0 {
 		return false, nil
@@ -302,11 +309,26 @@ func (a Application) Forget(ctx context.Context) (bool, error) {
 	}
 	for _, d := range s.details.Sorted() {
 		if c := s.App.Changelog(d.Topic); s.journal.Store(d.Topic) != nil || c != nil && (len(d.Partitions) > int(c.Partitions) || c.Kept > 0 && s.App.Scaled()) {
-			return false, fmt.Errorf("its changelog %s is scaled: delete the state with kafka-streams-application-reset.sh first, or keep it with streams export", d.Topic)
+			return false, fmt.Errorf("its changelog %s is scaled: delete the state with kafka-streams-application-reset.sh first, or keep it with streams undo", d.Topic)
 		}
 	}
 	if err := errors.Join(a.refuseHidden(ctx), a.checkRemoval(ctx, s, topics)); err != nil {
 		return false, err
 	}
 	return true, a.removeRecord(ctx, topics)
+}
+
+// refuseHalfUndone keeps the record and the shelves of an undo that can still be finished. A missing changelog does not show a reset, since
+// the undo deletes them itself.
+func (a Application) refuseHalfUndone(ctx context.Context, s snapshot) error {
+	manifest := journal.ForUndo.Topic(a.name, s.App.Note)
+	if s.details.Has(manifest) {
+		return fmt.Errorf("%w. To drop its state instead, reset the application and delete the topic %s first", errUndoing, manifest)
+	}
+	for _, name := range s.details.Names() {
+		if internal(name, a.name) {
+			return fmt.Errorf("its topic %s may be half undone: delete the state with kafka-streams-application-reset.sh first", name)
+		}
+	}
+	return a.refuseHidden(ctx)
 }

@@ -76,6 +76,7 @@ func (s *Scaling) attempt(ctx context.Context, patience time.Duration) (err erro
 		return err
 	}
 	defer s.writer.Producer.Close()
+	defer s.closeBackup()
 	var renewing sync.WaitGroup
 	defer renewing.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -206,7 +206,7 @@ func (e *Export) refuseUnderived(ctx context.Context) error {
 		return fmt.Errorf("cannot describe its group: %w", err)
 	}
 	if why := parts.Underived(e.App, g.Topology, func(name string) int32 { return int32(len(e.details[name].Partitions)) }); why != "" {
-		return fmt.Errorf("a scaling has kept a part of it, so it would not start on Kafka (%s). To give each part its former tasks, run: %s", why, moveCommand(e.App))
+		return fmt.Errorf("a scaling has kept a part of it, so it would not start on Kafka (%s). To give each part its former tasks, run: %s", why, e.App.UndoCommand())
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (m *Move) sizeOf(t *Topic, ifKept, otherwise int32) (int32, error) {
 		return otherwise, nil
 	case ifKept != 0:
 		return 0, fmt.Errorf("the classic protocol does not show whether the new topic %s needs %d or %d partitions: "+
-			"run the application once with group.protocol=streams, or use streams export", t.Name, ifKept, otherwise)
+			"run the application once with group.protocol=streams", t.Name, ifKept, otherwise)
 	case m.declared(t) != "":
 		return otherwise, nil
 	}

@@ -32,6 +32,8 @@ type Request struct {
 	// TombstoneRetention is the least delete.retention.ms of the changelogs; 0: that of the last run, or else
 	// [DefaultTombstoneRetention].
 	TombstoneRetention time.Duration
+	// NoBackup leaves out the backup that a rewind needs.
+	NoBackup bool
 	// AcceptLate goes on with windows behind a repartition topic, and AcceptUnordered with records that have no key.
 	AcceptLate, AcceptUnordered bool
 }
@@ -62,6 +64,9 @@ type Scaling struct {
 	classic     parts.Classic
 	kept, unfit []Topic       // the internal topics of kept parts, and the changelogs of a refused size; neither are in topics
 	unread      []scale.Input // the kept sources that the record has besides those of wanted
+
+	backup    *backup // nil unless this attempt makes one
+	keptBytes int64   // of the kept changelogs, if there is to be a backup
 
 	writer        *logwrite.Writer
 	inTransaction bool
@@ -124,7 +129,7 @@ func (s *Scaling) plan(ctx context.Context) error {
 	s.refusals.add(err, s.refuseUndeclared(), denied)
 	if denied == nil {
 		s.classifier = s.move.classifier(s.client, s.topics)
-		s.refusals.add(s.examine(ctx), s.validate(ctx), s.checkStarts(ctx))
+		s.refusals.add(s.examine(ctx), s.validate(ctx), s.checkStarts(ctx), s.planBackup(ctx), s.refuseOldDisks(ctx))
 	}
 	return errors.Join(s.refusals...)
 }

@@ -132,7 +132,7 @@ func (a Application) listTopics(ctx context.Context) (details kadm.TopicDetails,
 	return details, nil
 }
 
-// look fails if the daemons and Kafka disagree.
+// look fails if the daemons and Kafka disagree, and during an undo. The snapshot is complete after errRestored and errUndoing.
 func (a Application) look(ctx context.Context) (s snapshot, err error) {
 	s.Status, err = a.status(ctx)
 	if err != nil {
@@ -141,6 +141,9 @@ func (a Application) look(ctx context.Context) (s snapshot, err error) {
 	s.details, err = a.listTopics(ctx)
 	if err != nil {
 		return s, err
+	}
+	if s.App != nil && s.App.Phase == scale.Undoing {
+		return s, errUndoing
 	}
 	s.journal, err = journal.Read(ctx, a.client, a.name, s.details)
 	if err != nil {
@@ -164,6 +167,9 @@ func refuseRestored(app string, record *scale.App, j *journal.Journal, details k
 }
 
 func errUnfinished(record *scale.App) error {
+	if record.Phase == scale.Undoing {
+		return errUndoing
+	}
 	return fmt.Errorf("its scaling is not finished: run streams scale with --factor %d first", record.Target)
 }
 

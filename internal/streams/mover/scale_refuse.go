@@ -69,10 +69,8 @@ func (s *Scaling) refuseInputs(ctx context.Context, names []string) error {
 
 // wayOut names the command that keeps the state of an application whose input has grown.
 func wayOut(record *scale.App) string {
-	return "To keep its state after a growth, stop it, and run: " + moveCommand(record)
+	return "To keep its state after a growth, stop it, and run: " + record.UndoCommand()
 }
-
-func moveCommand(record *scale.App) string { return record.MoveCommand(sourcesOf(record)) }
 
 func sourcesOf(record *scale.App) (sources []string) {
 	for _, in := range record.Inputs {
@@ -246,11 +244,11 @@ func (s *Scaling) validate(ctx context.Context) error {
 }
 
 // validateTransactions fences nobody: Kafka checks the right first, and then refuses the timeout.
-func (s *Scaling) validateTransactions(ctx context.Context) error {
+func (a Application) validateTransactions(ctx context.Context) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = new(transactionalID(s.name)), -1
+	req.TransactionalID, req.TransactionTimeoutMillis = new(transactionalID(a.name)), -1
 	err := retry(ctx, func() error {
-		resp, err := req.RequestWith(ctx, s.client)
+		resp, err := req.RequestWith(ctx, a.client)
 		if err != nil {
 			return err
 		}

@@ -29,6 +29,8 @@ type Report struct {
 	Warnings      []string `json:"warnings"`
 	// AcceptsLate says that the daemons have stored a consent to windows behind a repartition topic.
 	AcceptsLate bool `json:"accepts_late_records,omitempty"`
+	// Backup is absent unless the scaling makes one.
+	Backup *BackupReport `json:"backup,omitempty"`
 	// Load is absent for an application without stores.
 	Load *LoadReport `json:"load,omitempty"`
 	// Refusals are all reasons against the scaling. MissingFlags end some of them, or with FlagsSuffice all.
@@ -133,13 +135,14 @@ func (s *Scaling) Report() Report {
 		}
 	}
 	r.ExpectedPause = pause.Milliseconds()
-	r.Irreversible = append(r.Irreversible, "The factor cannot be lowered, so begin with a small one and double it later. "+
-		"The application needs the daemon until streams export or views move --streams takes it back.")
+	r.Backup = s.reportBackup()
+	r.Irreversible = append(r.Irreversible, "The application needs the daemon until you stop it and run streams undo, which cannot recall its output.")
 	if len(r.Stores) > 0 {
 		r.Load = s.load()
-		r.Irreversible = append(r.Irreversible,
-			"The changelogs grow, even if the scaling is abandoned, and Kafka cannot shrink them.",
-			"Entries that move are deleted from their old partitions, also for other readers. A false declaration damages the only copy.")
+		r.Irreversible = append(r.Irreversible, "The changelogs grow, even if the scaling is abandoned. Entries that move are deleted from their old partitions, also for other readers.")
+		if s.request.NoBackup {
+			r.Irreversible = append(r.Irreversible, "Without a backup, a false declaration damages the only copy.")
+		}
 	}
 	for i := range s.kept {
 		if t := &s.kept[i]; !t.repartition {
@@ -177,7 +180,7 @@ func (s *Scaling) partWarnings() []string {
 		return []string{"Later releases must leave the sizes of kept repartition topics fixed, and cannot join or merge kept with scaled inputs. " +
 			"Before one adds a source to a kept part, repeat this command with --input SOURCE=keep."}
 	case parts.Underived(&after, s.move.topology, after.TasksOf) != "":
-		return []string{"Kafka would derive other numbers of tasks, so the application must stay with group.protocol=streams, and its way back is views move --streams."}
+		return []string{"Kafka would derive other numbers of tasks, so the application must stay with group.protocol=streams, and its way back is streams undo."}
 	}
 	return nil
 }
@@ -232,7 +235,7 @@ func (s *Scaling) warnings() []string {
 			"Before you deploy one, repeat this command with --accept-late-records.")
 	}
 	if slices.ContainsFunc(s.stores(), func(t *Topic) bool { return t.pinning != 0 }) {
-		warnings = append(warnings, "The producers have another partitioner than the Java client's default, so the way back is views move --streams, and the inputs "+
+		warnings = append(warnings, "The producers have another partitioner than the Java client's default, so the inputs "+
 			"must not grow. A StreamPartitioner that imitates theirs, in queryMetadataForKey or in a later repartition(), no longer finds the task of a key.")
 	} else if s.sawOtherPartitioner() {
 		warnings = append(warnings, "The producers have another partitioner than the Java client's default. In a later release, a StreamPartitioner that imitates theirs "+

@@ -33,7 +33,7 @@ import (
 //
 //  1. takeOver fences any earlier command, and reads the record and the journal again.
 //  2. prepare stores the phase Copying, writes the journal, and grows the changelogs.
-//  3. copyAhead copies in rounds, until little is left for the pause.
+//  3. copyAhead copies in rounds, until little is left for the pause. Each round also extends the backup (backup.go).
 //  4. warmUp stores Warming, in which the members of a streams group (KIP-1071) restore their future tasks ahead of time.
 //  5. drain stores Draining, in which members give up their tasks. The pause begins here.
 //  6. cutOver copies the rest, and stores Cut with the end offsets of the old partitions. This is the *cutover*.
@@ -106,7 +106,7 @@ func (s *Scaling) run(ctx context.Context) error {
 		s.request.Observer.Phase(s.App.Phase)
 		return inOrder(ctx, s.checkCopies, s.finish)
 	}
-	return inOrder(ctx, s.prepare, s.copyAhead, s.warmUp, s.poll, s.refuseUncommitted, s.drain, s.finish)
+	return inOrder(ctx, s.prepare, s.beginBackup, s.copyAhead, s.warmUp, s.poll, s.refuseUncommitted, s.drain, s.finish)
 }
 
 func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
@@ -195,7 +195,7 @@ func (s *Scaling) takeOver(ctx context.Context) error {
 	return s.plan(ctx)
 }
 
-// prepare grows the changelogs, which Kafka cannot undo. So it first repeats the checks of the plan, has every daemon hide the new
+// prepare grows the changelogs, which only streams undo takes back. So it first repeats the checks of the plan, has every daemon hide the new
 // partitions (the phase Copying), and commits a journal that accounts for them. It also raises the retention of the changelogs (hold).
 func (s *Scaling) prepare(ctx context.Context) error {
 	if err := inOrder(ctx, s.unchanged, s.examine, s.openJournal, s.createJournal); err != nil {
@@ -249,7 +249,7 @@ func (s *Scaling) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.copyStores(ctx)
+	return inOrder(ctx, s.copyStores, s.backUp)
 }
 
 // copyAhead copies while the application runs, to keep the pause short. Each round copies what was written during the one before. It stops
@@ -345,6 +345,9 @@ func (s *Scaling) cutOver(ctx context.Context) error {
 			return fmt.Errorf("%w: %s is still written to", scale.ErrWaiting, t.Name)
 		}
 		s.wanted.Changelog(t.Name).Ends = slices.Clone(p.Read)
+	}
+	if err := s.sealBackup(ctx); err != nil {
+		return err
 	}
 	return s.advance(ctx, scale.Cut)
 }

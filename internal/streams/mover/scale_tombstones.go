@@ -78,40 +78,74 @@ type RaisedRetention struct {
 	Original  string `json:"original_ms"` // "": the broker's default
 }
 
-// RaisedRetentions checks a call of [Application.EndRetention], and returns the changelogs that it would change.
-func (a Application) RaisedRetentions(ctx context.Context) ([]RaisedRetention, error) {
+// Retained is what Kafka keeps for old disks and for a rewind.
+type Retained struct {
+	Changelogs []RaisedRetention `json:"changelogs"`
+	// Topics are those of the backup, and the manifest of an undo.
+	Topics []string `json:"topics"`
+}
+
+// Retained checks a call of [Application.EndRetention], and returns what that would end.
+func (a Application) Retained(ctx context.Context) (Retained, error) {
 	return a.endRetention(ctx, onlyValidate)
 }
 
-// EndRetention gives the changelogs the delete.retention.ms that they had before they were scaled, and returns those that it has changed.
-// It fails during a scaling.
-func (a Application) EndRetention(ctx context.Context) ([]RaisedRetention, error) {
+// EndRetention gives the changelogs the delete.retention.ms that they had before they were scaled, and deletes the backup. It returns what
+// it has ended, and fails during a scaling or an undo.
+func (a Application) EndRetention(ctx context.Context) (Retained, error) {
 	return a.endRetention(ctx, execute)
 }
 
-func (a Application) endRetention(ctx context.Context, m mode) ([]RaisedRetention, error) {
-	raised := []RaisedRetention{}
+func (a Application) endRetention(ctx context.Context, m mode) (r Retained, _ error) {
 	s, err := a.look(ctx)
-	switch err = cmp.Or(err, a.refuseHidden(ctx)); {
-	case err != nil:
-		return nil, err
-	case s.App == nil && s.journal == nil:
-		return nil, errors.New("it is not scaled")
-	case s.App != nil && s.App.Phase != scale.Open:
-		return nil, errUnfinished(s.App)
-	case s.journal == nil:
-		return raised, nil
+	if err = cmp.Or(err, a.refuseHidden(ctx)); err != nil {
+		return r, err
 	}
+	undone, err := a.lastUndo(ctx, s.details)
+	switch {
+	case err != nil:
+		return r, err
+	case s.App == nil && s.journal == nil && undone == nil:
+		return r, errors.New("it is not scaled")
+	case s.App != nil && s.App.Phase != scale.Open:
+		return r, errUnfinished(s.App)
+	}
+	stores := map[string]*journal.Progress{}
+	if undone != nil {
+		for name, hold := range undone.Holds {
+			stores[name] = &journal.Progress{Tombstones: hold}
+		}
+	}
+	if s.journal != nil {
+		maps.Copy(stores, s.journal.Stores)
+	}
+	maps.DeleteFunc(stores, func(name string, _ *journal.Progress) bool { return !s.details.Has(name) })
+	r.Changelogs, err = a.lowerRetention(ctx, stores, m)
+	r.Topics = append([]string{}, journal.ForBackup.Topics(a.name, s.details)...)
+	if undone != nil {
+		r.Topics = append(r.Topics, journal.ForUndo.Topics(a.name, s.details)...)
+	}
+	if err != nil || m == onlyValidate {
+		return r, err
+	}
+	return r, a.removeTopics(ctx, r.Topics)
+}
+
+func (a Application) lowerRetention(ctx context.Context, stores map[string]*journal.Progress, m mode) ([]RaisedRetention, error) {
+	raised := []RaisedRetention{}
 	var topics []Topic
-	for _, name := range slices.Sorted(maps.Keys(s.journal.Stores)) {
+	for _, name := range slices.Sorted(maps.Keys(stores)) {
 		topics = append(topics, Topic{Name: name})
+	}
+	if topics == nil {
+		return raised, nil
 	}
 	if err := retry(ctx, func() error { return configure(ctx, a.admin, topics) }); err != nil {
 		return nil, err
 	}
 	for i := range topics {
 		t := &topics[i]
-		hold, own := s.journal.Store(t.Name).Held(t.settings.deleteRetention), t.settings.own[deleteRetentionConfig]
+		hold, own := stores[t.Name].Held(t.settings.deleteRetention), t.settings.own[deleteRetentionConfig]
 		if hold == nil || own == nil || *own == hold.Original {
 			continue
 		}

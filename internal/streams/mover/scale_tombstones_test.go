@@ -17,7 +17,7 @@ const oneYear, tenYears = "31536000000", "315360000000"
 func (a *scaled) endsRetention() []RaisedRetention {
 	ended, err := a.command(nil).application().EndRetention(a.t.Context())
 	require.NoError(a.t, err)
-	return ended
+	return ended.Changelogs
 }
 
 func (a *scaled) editJournal(edit func(*journal.Progress)) {

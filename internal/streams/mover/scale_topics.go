@@ -93,10 +93,15 @@ func (a Application) grow(ctx context.Context, d kadm.TopicDetail, partitions in
 
 // awaitPartitions waits until each broker that responds knows a topic's size. A producer fails on a partition that it was not shown.
 func (a Application) awaitPartitions(ctx context.Context, topic string, partitions int32) error {
+	return a.awaitTopic(ctx, topic, [16]byte{}, partitions)
+}
+
+// awaitTopic is awaitPartitions for a topic that may have had a predecessor. A zero id stands for any.
+func (a Application) awaitTopic(ctx context.Context, topic string, id [16]byte, partitions int32) error {
 	return retry(ctx, func() error {
 		for _, broker := range a.client.DiscoveredBrokers() {
 			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(ctx, broker)
-			if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != int(partitions)) {
+			if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != int(partitions) || id != [16]byte{} && resp.Topics[0].TopicID != id) {
 				return fmt.Errorf("a broker does not show %d partitions of %s", partitions, topic)
 			}
 		}

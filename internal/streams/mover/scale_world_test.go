@@ -33,11 +33,15 @@ type scaled struct {
 	assigned   map[string]int32            // the sub-topologies of a classic group
 	outdated   bool                        // a daemon is of v0.4.0
 	updates    int
+	// writesOrders says that the input has the producer of the changelogs.
+	writesOrders bool
 
 	mu      sync.Mutex
 	apps    scale.Apps
 	group   scale.Group
 	offsets []scale.Offset // of the tasks in orders
+	// otherOffsets are those of further inputs, by topic.
+	otherOffsets map[string][]scale.Offset
 }
 
 func newScaled(t *testing.T, partitions int32) *scaled { return newWorld(t).running(partitions) }
@@ -104,6 +108,9 @@ func (a *scaled) process(records int) {
 	w.client = a.connect() // which knows the present partitions
 	a.updates += records
 	w.write("orders", a.partitions, written(a.updates, none)[a.updates-records:])
+	if !a.writesOrders {
+		w.client = a.connect()
+	}
 	for name, suffix := range map[string]func(int) []byte{counts: none, hourly: window} {
 		entries := written(a.updates, suffix)[a.updates-records:]
 		w.write(name, a.tasks(), entries)
@@ -258,10 +265,13 @@ func (c *command) Progress(activity string, _, _ int64) {
 }
 
 func (c *command) Status(context.Context, string) (scale.Status, error) {
-	return scale.Status{App: c.record(), Group: c.group, KnowsParts: !c.outdated}, nil
+	return scale.Status{App: c.record(), Group: c.group, KnowsParts: !c.outdated, KnowsUndo: !c.outdated}, nil
 }
 
-func (c *command) Offsets(context.Context, string, string) ([]scale.Offset, error) {
+func (c *command) Offsets(_ context.Context, _, input string) ([]scale.Offset, error) {
+	if offsets, ok := c.otherOffsets[input]; ok {
+		return offsets, nil
+	}
 	return c.offsets, nil
 }
 

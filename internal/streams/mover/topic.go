@@ -52,6 +52,12 @@ type Topic struct {
 	sources     evidence.Samples      // of the topics that the tasks of a store may read
 	written     []int64               // the offset after the last record that was read back, by partition of the copy
 
+	// These are for a [copier].
+	placing       func(*kgo.Record) (int32, bool) // replaces the placement by Kind; may be nil
+	purged        bool                            // records that Kafka deletes before they are read are not needed
+	buffered      bool                            // it is known to be a buffer of suppress()
+	transactional bool                            // the copy is written in transactions
+
 	join      *join // of which it is a part; may be nil
 	responses int32 // the partitions that its subscriptions name under a new id; 0: no value changes
 

@@ -107,7 +107,7 @@ func (s sizer) conflict(t *topology.Topology, sub *topology.Subtopology) string 
 		if tasksA != tasksB && ((a.Kept > 0) != (b.Kept > 0) || a.Partitions == b.Partitions && a.Factor(s.app.Factor) != b.Factor(s.app.Factor)) {
 			return fmt.Sprintf("this release reads %s with %d tasks and %s with %d in one sub-topology, and a scaling has kept only one of them; "+
 				"roll it back, and then put a repartition() behind one, or stop the application and run %s",
-				a.Topic, tasksA, b.Topic, tasksB, s.app.MoveCommand(t.Sources()))
+				a.Topic, tasksA, b.Topic, tasksB, s.app.UndoCommand())
 		}
 	}
 	return ""

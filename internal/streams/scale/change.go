@@ -36,6 +36,8 @@ type Change struct {
 	Renew bool `json:"renew,omitempty"`
 	// Windows, beside Renew, asks instead whether a changelog of windows behind a repartition topic may be created.
 	Windows string `json:"windows,omitempty"`
+	// Undo says that the phase Draining begins an undo. The application must have stopped, and its inputs need not fit the record.
+	Undo bool `json:"undo,omitempty"`
 	// Check only checks the change.
 	Check bool `json:"check,omitempty"`
 }
@@ -62,6 +64,9 @@ func (as Apps) Successor(wanted *App, now int64) (*App, error) {
 	if next.Phase == None {
 		return next, nil
 	}
+	if next.Phase == Undoing {
+		return old.undoing(next), nil
+	}
 	for i := range next.Inputs {
 		inherit(&next.Inputs[i], old.Input(next.Inputs[i].Topic))
 	}
@@ -70,6 +75,22 @@ func (as Apps) Successor(wanted *App, now int64) (*App, error) {
 	}
 	return next, nil
 }
+
+// undoing returns the record for the phase Undoing. It only keeps the application down, so it has no factor and no changelog. The
+// application's tools can then commit the offsets of real partitions.
+func (a *App) undoing(next *App) *App {
+	undoing := a.Clone()
+	undoing.Sequence, undoing.Since, undoing.Note = next.Sequence, next.Since, next.Note
+	undoing.Phase, undoing.Factor, undoing.Target = Undoing, 1, 1
+	undoing.Changelogs, undoing.Parted, undoing.Refused = nil, false, ""
+	for i, in := range undoing.Inputs {
+		undoing.Inputs[i] = Input{Topic: in.Topic, ID: in.ID, Partitions: in.Partitions, Repartition: in.Repartition}
+	}
+	return undoing
+}
+
+// UndoCommand returns the command that takes the application back to its real partitions.
+func (a *App) UndoCommand() string { return "coordinatord streams undo " + a.Name + " --to KAFKA" }
 
 // inherit takes the fields that no command may change from the input's last entry, which may be nil.
 func inherit(in, old *Input) {
@@ -110,7 +131,9 @@ func (p Phase) leadsTo(next Phase) bool {
 	case p == Open:
 		return next <= Draining
 	case p.Leased():
-		return next == Open || next.Leased() || p == Draining && next == Cut
+		return next == Open || next.Leased() || p == Draining && (next == Cut || next == Undoing)
+	case p == Undoing:
+		return false
 	case p == Shown:
 		return next == Open
 	}

@@ -1,9 +1,7 @@
 package scale
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/streams/fkjoin"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -80,11 +78,6 @@ func (a *App) WithoutRetired() *App {
 	read := a.Clone()
 	read.Inputs = slices.DeleteFunc(read.Inputs, func(in Input) bool { return in.Retired })
 	return read
-}
-
-// MoveCommand returns the command that copies the application's state to a new id without a factor.
-func (a *App) MoveCommand(sources []string) string {
-	return fmt.Sprintf("coordinatord views move --streams --group %s --to %s --application-id NEW_ID", a.Name, strings.Join(sources, " --to "))
 }
 
 // Divided returns an input whose partitions the tasks of the application, which may be nil, share; nil if the topic is none.

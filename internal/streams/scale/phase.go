@@ -19,9 +19,11 @@ const (
 	Cut                   // the cutover: the changelogs have ended, and their tails are copied; from here only forward
 	Copied                // the command writes tombstones
 	Shown                 // the new factor holds; the change to Open waits for the daemons
+	// Undoing follows Draining in place of Cut. The factor is 1 again, the command replaces the internal topics, and only None can follow.
+	Undoing
 )
 
-var phaseNames = []string{"none", "open", "copying", "warming", "draining", "cut", "copied", "shown"}
+var phaseNames = []string{"none", "open", "copying", "warming", "draining", "cut", "copied", "shown", "undoing"}
 
 // Lease is how long Shown, or a phase for which [Phase.Leased] holds, lasts without a [Change]. Then the leader returns to Open.
 const Lease = 20 * time.Second
@@ -30,7 +32,7 @@ const Lease = 20 * time.Second
 func (p Phase) Leased() bool { return p >= Copying && p <= Draining }
 
 // AwaitsCommand reports whether the application is down until the command has finished.
-func (p Phase) AwaitsCommand() bool { return p == Cut || p == Copied }
+func (p Phase) AwaitsCommand() bool { return p == Cut || p == Copied || p == Undoing }
 
 // Valid reports whether this release knows the phase.
 func (p Phase) Valid() bool { return int(p) < len(phaseNames) }

@@ -85,7 +85,12 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	if err != nil {
 		return err
 	}
-	if err := d.admit(ctx, &status, next, c.Check); err != nil || c.Check {
+	if c.Undo && next.Phase == scale.Draining {
+		err = d.admitUndo(ctx, &status, next)
+	} else {
+		err = d.admit(ctx, &status, next, c.Check)
+	}
+	if err != nil || c.Check {
 		return err
 	}
 	if next.Phase == scale.None && status.App.Scaled() {
@@ -118,6 +123,8 @@ func (d *Driver) admit(ctx context.Context, status *scale.Status, next *scale.Ap
 		return d.admitAttempt(ctx, old, next, check)
 	case next.Phase == scale.Cut && old.Phase == scale.Draining:
 		return d.admitCutover(ctx, status, next)
+	case next.Phase == scale.Undoing:
+		return d.admitUndo(ctx, status, next)
 	case old.Phase == scale.Shown:
 		d.show(ctx, old)
 	}
@@ -155,6 +162,22 @@ func (d *Driver) admitCutover(ctx context.Context, status *scale.Status, next *s
 		return fmt.Errorf("%w: %w", scale.ErrWaiting, err)
 	}
 	return d.Loop.CheckScale(ctx, next)
+}
+
+// admitUndo checks both steps of an undo: the pause, and the phase Undoing. Before the second, every daemon must know of the first, or it
+// would go on dividing the application's partitions.
+func (d *Driver) admitUndo(ctx context.Context, status *scale.Status, next *scale.App) error {
+	switch old := status.App; {
+	case old == nil:
+		return scale.Refusef("the application is not scaled")
+	case status.Members > 0:
+		return scale.Refusef("the application runs: stop all its instances first")
+	case next.Phase == scale.Undoing:
+		return d.Cluster.Acknowledge(ctx, old.Name, old.Sequence)
+	case next.Target != old.Target || !slices.EqualFunc(next.Inputs, old.Inputs, scale.Input.Equal):
+		return scale.Refusef("an undo begins with the record as it is")
+	}
+	return d.needAll(ctx, next.Name)
 }
 
 func (d *Driver) admitRemoval(ctx context.Context, status *scale.Status) error {

@@ -54,8 +54,8 @@ func TestTasksAreLevelledBeforeTheyFollowAGrowth(t *testing.T) {
 
 func TestAGrowthThatCannotBeFollowedNamesItsRemedy(t *testing.T) {
 	for remedy, obstacle := range map[string]func(*world){
-		"views move --streams --group billing --to orders": func(w *world) { w.internal = []string{"sums"} },
-		"coordinatord cluster members":                     func(w *world) { w.down = errDown },
+		"streams undo billing":         func(w *world) { w.internal = []string{"sums"} },
+		"coordinatord cluster members": func(w *world) { w.down = errDown },
 	} {
 		inScaledWorld(t, func(t *testing.T, w *world) {
 			before := w.after(func() { obstacle(w) })

@@ -29,7 +29,7 @@ func (d *Driver) revised(ctx context.Context, status *scale.Status) (*scale.App,
 	}
 	next, err := status.App.WithInputs(inputs, time.Now().UnixMilli())
 	if err != nil {
-		return nil, fmt.Errorf("its inputs cannot have the factor (%w): stop it, and run %s", err, status.App.MoveCommand(sources(status)))
+		return nil, fmt.Errorf("its inputs cannot have the factor (%w): stop it, and run %s", err, status.App.UndoCommand())
 	}
 	return next, nil
 }
@@ -62,7 +62,7 @@ func (d *Driver) afterGrowth(ctx context.Context, status *scale.Status, in, now 
 	if next.Partitions == in.Partitions {
 		return []scale.Input{next}, nil
 	}
-	return []scale.Input{next}, d.needStateless(ctx, status, in, "keep the state with "+status.App.MoveCommand(sources(status))+", or drop it with "+resetCommand(status))
+	return []scale.Input{next}, d.needStateless(ctx, status, in, "keep the state with "+status.App.UndoCommand()+", or drop it with "+resetCommand(status))
 }
 
 // startsOf returns the last argument of [scale.Input.Follow], which asks the daemons at its first call.

@@ -34,6 +34,9 @@ func (svc *Service) Describe(group string) *httpapi.Scaling {
 	s := &httpapi.Scaling{Phase: app.Phase.String(), Since: time.UnixMilli(app.Since).UTC(), Factor: app.Factor, Target: app.Target, Paused: app.Paused()}
 	s.Kept = app.KeptInputs()
 	command := fmt.Sprintf("coordinatord streams scale %s --factor %d", app.Name, app.Target)
+	if app.Phase == scale.Undoing {
+		command = app.UndoCommand()
+	}
 	switch withheld := svc.driver.Withheld(app); {
 	case withheld != "":
 		s.Paused = true

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
@@ -60,6 +61,9 @@ func (svc *Service) serveScale(ctx context.Context, req request) (r statusRespon
 	case req.Scale.Change == nil:
 		r.Status, err = svc.node.Loop().ScaleStatus(ctx, req.Scale.Query)
 		r.Status.KnowsParts = err == nil
+		r.Status.KnowsUndo = err == nil && svc.node.ClusterVersion() >= version.V2
+	case req.Scale.Change.Phase == scale.Undoing && svc.node.ClusterVersion() < version.V2:
+		err = scale.Refusef("a daemon of v0.5.0 cannot store an undo: upgrade all of them first")
 	default:
 		err = svc.driver.Change(ctx, req.Scale.Change, req.Scale.User)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
@@ -22,6 +23,7 @@ import (
 type Node interface {
 	ID() uint64
 	Clustered() bool
+	ClusterVersion() version.Version
 	Leads() bool
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open

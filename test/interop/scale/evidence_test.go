@@ -124,7 +124,7 @@ func movesAfterGrowth(a *ordinary) {
 	a.stops()
 	move := []string{"views", "move", "--streams", "--group", a.id, "--to", a.Topic, "--application-id", a.id + "2"}
 	a.Must(append(move, "--dry-run")...)
-	a.refuses("views move --streams", a.scaleArgs(4)...)
+	a.refuses("streams undo", a.scaleArgs(4)...)
 	a.Must(move...)
 	a.id += "2"
 	a.starts()

@@ -151,7 +151,7 @@ func (l *life) isResetAfterAGrowth() {
 	l.write(1)
 	l.await("groups describe names the ways out", func() error {
 		out := l.Must("groups", "describe", l.id)
-		return unless(strings.Contains(out, "views move --streams --group "+l.id) && strings.Contains(out, "application-reset.sh"), "%s", out)
+		return unless(strings.Contains(out, "streams undo "+l.id) && strings.Contains(out, "application-reset.sh"), "%s", out)
 	})
 	l.resetAt(l.Daemons.Bootstrap())
 	l.start("regroup")

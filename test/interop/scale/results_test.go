@@ -118,6 +118,8 @@ type judge struct {
 	cached bool // the application's cache may drop a result in favour of a later one of its key
 	seen   map[result]bool
 	newest map[string]int // by key: the round after that of its last result
+	// repeatable has the results from before a rewind that have not come again.
+	repeatable map[result]bool
 }
 
 func newJudge() *judge { return &judge{seen: map[result]bool{}, newest: map[string]int{}} }
@@ -134,6 +136,7 @@ func (j *judge) add(reference [][]result, r result) error {
 		return fmt.Errorf("wrong result %+v: plain Kafka has %+v", r, ofKey)
 	}
 	j.seen[r] = true
+	delete(j.repeatable, r)
 	j.newest[r.Key] = r.Round + 1
 	return nil
 }
@@ -142,7 +145,7 @@ func (j *judge) add(reference [][]result, r result) error {
 func (j *judge) complete(reference [][]result) error {
 	for _, results := range reference {
 		for _, r := range results {
-			if replaced := j.cached && j.newest[r.Key] > r.Round; !replaced && !j.seen[r] {
+			if replaced := j.cached && j.newest[r.Key] > r.Round; !replaced && !j.seen[r] && !j.repeatable[r] {
 				return fmt.Errorf("missing result %+v, of %d rounds", r, len(reference))
 			}
 		}

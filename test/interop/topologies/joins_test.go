@@ -182,7 +182,7 @@ func (r *joinRun) moveBack() {
 	if !r.orders.whole {
 		out, err := r.Try("streams", "export", r.subject.id, "--to", r.Kafka.Bootstrap())
 		require.Error(r.T, err)
-		require.Contains(r.T, out, "views move --streams")
+		require.Contains(r.T, out, "streams undo")
 	}
 	id := r.prefix + "moved"
 	r.Must("views", "move", "--streams", "--group", r.subject.id, "--to", r.topicOf("orders"), "--to", r.topicOf("customers"), "--application-id", id)

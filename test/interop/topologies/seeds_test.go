@@ -37,8 +37,8 @@ const (
 	failed  = "failed"
 )
 
-// Each generated application is scaled twice, once with a killed command, and gets a backlog and a second release. After each step its
-// results equal those of the same application on plain Kafka.
+// Each generated application is scaled twice, once with a killed command, and gets a backlog and a second release. At last it is undone,
+// by turns with --rewind, and runs on plain Kafka. After each step its results equal those of the same application on plain Kafka.
 func TestSeeds(t *testing.T) {
 	require.Positive(t, *firstSeed)
 	require.Positive(t, *seeds)
@@ -63,7 +63,7 @@ func playSeed(t *testing.T, h host, seed int, protocol string, counts *tally) {
 	s := generate(seed, protocol)
 	t.Log(s)
 	r := newRun(t, h, fmt.Sprint(protocol, seed), s)
-	r.tally = counts
+	r.tally, r.rewinds = counts, seed%2 == 0
 	if played := r.play(); !t.Failed() {
 		outcome = played
 	}
@@ -76,6 +76,7 @@ type run struct {
 	tally   *tally
 	release []node
 	kept    bool // some part has been left whole
+	rewinds bool // its undo has --rewind
 }
 
 func newRun(t *testing.T, h host, name string, s *scenario) *run {
@@ -108,6 +109,7 @@ func (r *run) play() (outcome string) {
 	if !releaseFirst {
 		r.deploy()
 	}
+	r.undo()
 	r.finish()
 	if r.kept {
 		return inPart

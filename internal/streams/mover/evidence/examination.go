@@ -76,7 +76,7 @@ func (s *Examination) Add(r *kgo.Record, sources, inputs Samples) {
 	timestamp := r.Timestamp.UnixMilli()
 	s.Records++
 	s.Bytes += logread.SizeOf(r)
-	s.Partitions[r.Partition].add(timestamp)
+	s.Partitions[r.Partition].Add(timestamp)
 	if r.Value != nil {
 		s.Values++
 	}

@@ -118,7 +118,7 @@ func (s *Sample) Extend(ctx context.Context, client *kgo.Client, v *view.View, o
 func (s *Sample) add(r *kgo.Record, counts []int32, committed int64) {
 	timestamp := r.Timestamp.UnixMilli()
 	s.times[timestamp] = struct{}{}
-	s.span.add(timestamp)
+	s.span.Add(timestamp)
 	if r.Offset < committed {
 		s.processed++
 	}

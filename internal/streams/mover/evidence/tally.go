@@ -27,7 +27,8 @@ func (t *Tally) Add(r *kgo.Record) {
 // Times are the lowest and highest timestamp, in milliseconds, of a partition's records, with their count.
 type Times struct{ Records, Oldest, Newest int64 }
 
-func (t *Times) add(timestamp int64) {
+// Add notes the timestamp of a record.
+func (t *Times) Add(timestamp int64) {
 	if t.Records == 0 {
 		t.Oldest, t.Newest = timestamp, timestamp
 	}

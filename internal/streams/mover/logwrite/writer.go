@@ -40,6 +40,8 @@ type Target struct {
 	Partitions int32
 	Old        int32   // the first so many partitions are in use, and are not read back; 0: the topic is new
 	Written    []int64 // the offset after the last record that was read back, by partition; the writer advances it
+	// Transactional says that the steps are transactions, in a topic that may have earlier offsets. It follows from Old too.
+	Transactional bool
 
 	MaxBatchBytes      int64
 	Compacted, Deleted bool // the cleanup policy
@@ -48,7 +50,7 @@ type Target struct {
 	Misplaced func(*kgo.Record) bool
 }
 
-func (t *Target) inPlace() bool { return t.Old > 0 }
+func (t *Target) inPlace() bool { return t.Old > 0 || t.Transactional }
 
 // A Writer writes records in steps, and reads each step back. After an error it must not be used again.
 type Writer struct {

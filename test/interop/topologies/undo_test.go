@@ -1,0 +1,101 @@
+package topologies
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+)
+
+// mergeRefusals are the true reasons for which the tasks of a generated application cannot be merged.
+var mergeRefusals = []string{"have emitted final results (onWindowClose) up to different times", "is versioned"}
+
+// undo takes the subject to plain Kafka. If its tasks cannot be merged, it is rewound.
+func (r *run) undo() {
+	r.Until("the application has committed", r.subject.drained)
+	r.subject.stop()
+	if !r.rewinds {
+		refusal := r.streamsUndo()
+		if refusal == "" {
+			r.tally.add("undone", "merged")
+			r.startAtKafka()
+			r.resume("after streams undo")
+			return
+		}
+		i := slices.IndexFunc(mergeRefusals, func(reason string) bool { return strings.Contains(refusal, reason) })
+		require.GreaterOrEqual(r.T, i, 0, refusal)
+		r.tally.add("merge refused", mergeRefusals[i])
+	}
+	r.rewind()
+}
+
+// streamsUndo runs the command, answers its questions truly, and returns its refusal; "" if it has succeeded.
+func (r *run) streamsUndo(flags ...string) (refusal string) {
+	var out string
+	var err error
+	r.Until("the sessions have ended", func() error {
+		out, err = r.Try(append([]string{"streams", "undo", r.subject.id, "--to", r.Kafka.Bootstrap()}, flags...)...)
+		if strings.Contains(out, "its group has members") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	if err == nil {
+		return ""
+	}
+	answers := slices.Clone(flags)
+	for line := range strings.Lines(out) {
+		if strings.Contains(line, "--assume-wiped-disks") {
+			r.subject.replaceDisk()
+			answers = append(answers, "--assume-wiped-disks")
+		} else if _, rest, asks := strings.Cut(line, "has a fixed size. If not, add --repartition "); asks {
+			stem, _, _ := strings.Cut(rest, "=")
+			answers = append(answers, "--repartition="+stem+"=resize") // a scaled part has no fixed size
+		}
+	}
+	slices.Sort(answers)
+	if answers = slices.Compact(answers); len(answers) > len(flags) {
+		return r.streamsUndo(answers...)
+	}
+	return out
+}
+
+// startAtKafka lets the subject's next start use Kafka itself, where it has the tasks of the reference.
+func (r *run) startAtKafka() {
+	r.subject.settings["bootstrap.servers"], r.subject.settings["group.protocol"] = r.Kafka.Bootstrap(), "classic"
+	r.subject.groups = r.reference.groups
+	r.tasks = tasks{}
+	for topic, n := range r.reference.status().tasks() {
+		r.tasks[strings.Replace(topic, r.reference.id, r.subject.id, 1)] = n
+	}
+}
+
+// rewind also rolls the release back. The subject must then end as an application that has only ever had the first release, on plain Kafka.
+// It writes its results since the first scaling again, so those from before that and the new ones together must be complete.
+func (r *run) rewind() {
+	require.Empty(r.T, r.streamsUndo("--rewind"))
+	r.tally.add("undone", "rewound")
+	r.release = r.releases[0]
+	r.reference.stop()
+	r.reference = r.newApplication("fresh", r.Kafka.Bootstrap(), "classic")
+	if has(r.releases[1], "globalTable") { // see deploy
+		r.subject.replaceDisk()
+	}
+	earlier := r.subject.read()
+	r.subject.results = results{}
+	r.reference.start(r.work.topology())
+	r.Produce(r.producer, r.nextRounds(2))
+	r.Until("the fresh application has caught up", r.reference.drained)
+	r.startAtKafka()
+	r.subject.start(r.work.topology())
+	r.Until("the rewound application has caught up", func() error { return errors.Join(r.subject.status().runs(r.tasks), r.subject.drained()) })
+	require.NotEmpty(r.T, r.subject.read())
+	for key := range maps.Keys(r.reference.read()) {
+		if _, again := r.subject.results[key]; !again && earlier[key] != 0 {
+			r.subject.results[key] = earlier[key]
+		}
+	}
+	r.compare("after streams undo --rewind")
+}
