@@ -36,7 +36,7 @@ func TestAnApplicationIsScaledMovedAndForgotten(t *testing.T) {
 	admin, offsets := adminClient(t, d.Bootstrap), kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 17, -1)
 	require.NoError(t, admin.CommitAllOffsets(t.Context(), "g", offsets))
-	require.Regexp(t, `(?s)counts +key-value +17 .*for each instance: 4,.*stream time.*cannot be undone.*double it.*Expected pause.* --factor=4\n$`,
+	require.Regexp(t, `(?s)counts +key-value +17 .*for each instance: 4,.*Backup for streams undo --rewind: .*streams end-retention g.*stream time.*Lasting effects.*Expected pause.* --factor=4\n$`,
 		run(exitOK, "streams scale g --factor 4 --dry-run").stdout)
 	r = run(exitOK, "streams scale g --factor 4 --output json")
 	require.Regexp(t, `(?s)phase: copying.*phase: draining.*phase: cut.*phase: copied.*phase: shown.*phase: open\n$`, r.stderr)

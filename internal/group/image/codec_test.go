@@ -103,6 +103,7 @@ func samples() map[string]Record {
 	all["scaled_app"] = scaledAppSample()
 	all["scaled_app_later"] = laterScaledAppSample()
 	all["scaled_app_parted"] = partedScaledAppSample()
+	all["scaled_app_undoing"] = undoingScaledAppSample()
 	all["home"] = homeSample()
 	marked := homeSample()
 	marked.Mark = 1764442700000123456

@@ -157,3 +157,10 @@ func TestAKeptInputThatHasGrownKeepsItsOffsets(t *testing.T) {
 	second, _ := st.Group("billing").Topics[0].Get(1)
 	require.EqualValues(t, 7, second.Offset)
 }
+
+func undoingScaledAppSample() *ScaledApp {
+	return &ScaledApp{Previous: 1, App: &scale.App{
+		Name: "billing", Sequence: 2, Phase: scale.Undoing, Factor: 1, Target: 1, Note: "K3J2H4G5",
+		Inputs: []scale.Input{{Topic: "orders", ID: TopicID{1}, Partitions: 2}},
+	}}
+}

@@ -223,3 +223,27 @@ func TestANewInputGetsThePresentFactor(t *testing.T) {
 		require.EqualValues(t, 2, w.app().Factor)
 	})
 }
+
+func TestAnUndoCanOnlyBeFinished(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		undo := func(phase scale.Phase) error {
+			c := &scale.Change{App: *w.app().Clone(), Undo: true}
+			c.Phase = phase
+			return w.Change(t.Context(), c, "")
+		}
+		require.NoError(t, w.enter(scale.Draining, scale.Cut, scale.Copied, scale.Shown, scale.Open))
+		require.ErrorIs(t, undo(scale.Undoing), scale.ErrRefused)
+		w.with(func() { w.group.Members = 1 })
+		require.ErrorContains(t, undo(scale.Draining), "stop all its instances")
+		w.with(func() { w.group.Members = 0 })
+		require.NoError(t, undo(scale.Draining))
+		paused := w.app().Sequence
+		require.NoError(t, undo(scale.Undoing))
+		w.with(func() { require.Equal(t, paused, w.acknowledged) })
+		time.Sleep(2 * scale.Lease)
+		require.Equal(t, []any{scale.Undoing, int32(1)}, []any{w.app().Phase, w.app().Factor})
+		require.ErrorIs(t, undo(scale.Open), scale.ErrRefused)
+		require.NoError(t, undo(scale.None))
+		require.Nil(t, w.app())
+	})
+}
