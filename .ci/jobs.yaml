@@ -328,7 +328,7 @@ targets:
       suite -parallel 3 -timeout 2h ./scale -daemon "$DAEMON" -brokers "${BROKERS:-3}" -run "${ROWS:-${quick:+$short}}" $PART
     jobs:
       - {name: quick-scale, tier: gate, with: INTEROP=quick, shared: true}
-      - {tier: full, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings, TestEvidence, TestLife, TestRefused, TestUndo]}
+      - {tier: full, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings|TestQueries, TestEvidence, TestLife, TestRefused, TestUndo]}
   - name: interop-topologies ## part: generated Kafka Streams topologies get two scalings, a killed command and a second release, beside plain Kafka: SEEDS (60) from SEED (1) on (ROWS=streams or classic: one protocol; DAEMON: another binary)
     tools: *kafka
     dir: test/interop

@@ -51,26 +51,25 @@ func ReadStreams(metadata []byte) (s StreamsSubscription, ok bool) {
 }
 
 // PausedAssignment returns an assignment without tasks. It lists the member's endpoint, or the member would ask for another rebalance.
-func (s StreamsSubscription) PausedAssignment() []byte {
+// It keeps the last hosts, so that a query fails at the store as in any rebalance. Without a host for a key, applications answer that the
+// key does not exist.
+func (s StreamsSubscription) PausedAssignment(last StreamsHosts) []byte {
 	var data []byte
 	put := func(numbers ...int) {
 		for _, n := range numbers {
 			data = binary.BigEndian.AppendUint32(data, uint32(n))
 		}
 	}
-	put(StreamsVersion, StreamsVersion, 0, 0, 0) // no active task, standby task or topic
+	put(StreamsVersion, StreamsVersion, 0, 0) // no active or standby task
 	if host, port, ok := splitEndpoint(s.Endpoint); ok {
-		put(1)
-		data = append(binary.BigEndian.AppendUint16(data, uint16(len(host))), host...)
-		put(port, 0)
-	} else {
-		put(0)
+		last = last.with(host, int32(port))
 	}
+	data = last.appendTo(data)
 	code := 0
 	if s.Shutdown {
 		code = shutdownRequested
 	}
-	put(0, code)                                              // no host with standby tasks
+	put(code)
 	data = binary.BigEndian.AppendUint64(data, math.MaxInt64) // the time of the next rebalance
 	data = append(data, pausedSuffix...)
 	b := EncodeAssignment(nil)

@@ -27,7 +27,7 @@ func TestReadStreams(t *testing.T) {
 
 func TestAPausedAssignmentNamesTheHostAsItsClientDoes(t *testing.T) {
 	for endpoint, host := range map[string]string{"h:80": "\x01h", "http://h:80": "\x01h", "[::1]:80": "\x03::1"} {
-		require.Contains(t, string(StreamsSubscription{Endpoint: endpoint}.PausedAssignment()), "\x01\x00"+host+"\x00\x00\x00\x50")
+		require.Contains(t, string(StreamsSubscription{Endpoint: endpoint}.PausedAssignment(StreamsHosts{})), "\x01\x00"+host+"\x00\x00\x00\x50")
 	}
 }
 
@@ -41,7 +41,7 @@ func FuzzReadStreams(f *testing.F) {
 		}
 		require.Equal(t, s, decoyed)
 		var a kmsg.ConsumerMemberAssignment
-		require.NoError(t, a.ReadFrom(s.PausedAssignment()))
+		require.NoError(t, a.ReadFrom(s.PausedAssignment(StreamsHosts{})))
 		require.Empty(t, a.Topics)
 		require.True(t, IsPaused(a.UserData))
 	})

@@ -37,5 +37,5 @@ func (g *Group) keepsPausedAssignment(mb *member, protocols []image.Protocol) bo
 		return slices.EqualFunc(mb.Protocols, protocols, func(a, b image.Protocol) bool { return a.Name == b.Name })
 	}
 	s, _ := image.StreamsSubscription(protocols)
-	return slices.Equal(s.PausedAssignment(), mb.assignment)
+	return slices.Equal(s.PausedAssignment(consumerproto.ReadStreamsHosts(mb.assignment)), mb.assignment)
 }

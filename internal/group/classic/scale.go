@@ -118,6 +118,10 @@ func (g *Group) pause(next *image.GroupMeta, why string) {
 		s, _ := image.StreamsSubscription(mb.Protocols)
 		return s.Shutdown
 	})
+	var hosts consumerproto.StreamsHosts // all members of a generation have the same, and a newcomer has none
+	for i := 0; i < len(g.Members) && hosts.Empty(); i++ {
+		hosts = consumerproto.ReadStreamsHosts(g.Members[i].assignment)
+	}
 	next.Phase = image.PhaseStable
 	for i := range next.Members {
 		s, _ := image.StreamsSubscription(next.Members[i].Protocols)
@@ -126,7 +130,7 @@ func (g *Group) pause(next *image.GroupMeta, why string) {
 			g.Members[i].suspended = true
 		}
 		s.Shutdown = shutdown
-		next.Members[i].Assignment = s.PausedAssignment()
+		next.Members[i].Assignment = s.PausedAssignment(hosts)
 	}
 }
 

@@ -262,7 +262,7 @@ func TestAShutdownRequestReachesAllMembersDuringAClassicScaling(t *testing.T) {
 	b.errorCode = 4
 	b.join()
 	a.paused(a.join())
-	require.Equal(t, consumerproto.StreamsSubscription{Shutdown: true}.PausedAssignment(), a.assignment)
+	require.Equal(t, consumerproto.StreamsSubscription{Shutdown: true}.PausedAssignment(consumerproto.StreamsHosts{}), a.assignment)
 }
 
 func TestANewSourceOfAScaledClassicApplicationGetsItsFactorFirst(t *testing.T) {

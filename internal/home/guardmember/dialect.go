@@ -136,5 +136,5 @@ func (d dialect) emptyAssignment(metadata []byte) []byte {
 	// An instance with a later version falls back to this one. One with an earlier version exits, and is held off again at its restart.
 	s, _ := consumerproto.ReadStreams(metadata)
 	s.Shutdown = false
-	return s.PausedAssignment()
+	return s.PausedAssignment(consumerproto.StreamsHosts{})
 }
