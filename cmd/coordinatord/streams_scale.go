@@ -87,7 +87,7 @@ scaling makes a backup, and streams undo is the way back.`,
 	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
 	fs.StringArrayVar(&f.state.move.Unjoined, "assume-unjoined", nil, unjoinedUsage)
 	fs.BoolVar(&f.request.AcceptLate, "accept-late-records", false, "continue even if windows behind a repartition topic will drop records of a backlog as late")
-	fs.BoolVar(&f.request.AcceptUnordered, "accept-unordered", false, "continue even if records without a key will lose their order")
+	fs.BoolVar(&f.request.AcceptUnordered, "accept-unordered", false, "spread the records without a key over all tasks, which loses their order")
 	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
 	fs.StringArrayVar(&f.request.RemovedClientIDs, "remove-client-id", nil, "`PREFIX` of an earlier --client-id that no instance uses any more. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")

@@ -4,10 +4,14 @@ import "encoding/binary"
 
 // Rule divides the records of one real partition into Factor buckets, as a topic with Partitions times Factor partitions would. The
 // zero Rule divides nothing: its readers select records by key range.
-type Rule struct{ Partitions, Factor int32 }
+type Rule struct {
+	Partitions, Factor int32
+	// KeylessFirst puts all records without a key into the first bucket, where they keep their order.
+	KeylessFirst bool `json:",omitempty"`
+}
 
 // Bucket returns the index of a record's bucket, from 0 up to Factor, which is at least 1. nil is the null key, whose records are
-// spread by their offset; an empty key is a key.
+// spread by their offset unless the rule has KeylessFirst; an empty key is a key.
 //
 // The whole hash of Kafka's default partitioner decides, and not only its remainder by Factor, which would leave buckets empty where
 // the two numbers have a common divisor.
@@ -15,7 +19,10 @@ func (r Rule) Bucket(key []byte, offset int64) int32 { return r.BucketOfHash(Key
 
 // BucketOfHash is [Rule.Bucket] for a key of which only the [KeyHash] was kept.
 func (r Rule) BucketOfHash(hash int32, offset int64) int32 {
-	if hash < 0 {
+	switch {
+	case hash < 0 && r.KeylessFirst:
+		return 0
+	case hash < 0:
 		return int32(offset % int64(r.Factor))
 	}
 	return int32(uint32(hash) / uint32(r.Partitions) % uint32(r.Factor))

@@ -58,7 +58,7 @@ func (m *Machine) unlisted(app *scale.App, inputs []string, factors map[string]s
 		if t := m.image.Topic(name); app.Input(name) == nil && t.Exists() && (layout == nil || layout(name) == "") {
 			list = append(list, scale.Input{
 				Topic: t.Name, ID: t.ID, Partitions: t.Partitions, Repartition: scale.IsRepartitionTopic(app.Name, name),
-				Base: factors[name].Base, Kept: factors[name].Kept,
+				Base: factors[name].Base, Kept: factors[name].Kept, Ordered: app.HasOrdered(),
 			})
 		}
 	}

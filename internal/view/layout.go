@@ -99,6 +99,7 @@ func (v *View) Virtual(partition, bucket int32) int32 {
 // RuleOf returns the rule of a real partition that the view shows.
 func (v *View) RuleOf(partition int32) fetch.Rule {
 	rule := v.spanOfReal(partition).Rule
+	rule.KeylessFirst = v.KeylessFirst
 	if count, ok := v.FormerCounts[partition]; ok {
 		rule.Partitions = count
 	}

@@ -66,7 +66,7 @@ func classes(from, to *View, partition int32) int32 {
 		return 1
 	}
 	a, b := from.RuleOf(partition), to.RuleOf(partition)
-	if a.Partitions != b.Partitions {
+	if a.Partitions != b.Partitions || a.KeylessFirst != b.KeylessFirst {
 		return 1
 	}
 	return Classes(a.Factor, b.Factor)

@@ -24,6 +24,8 @@ type View struct {
 	// FormerCounts has the real partitions that are still divided by an earlier partition count. Only the view of a scaled application's
 	// input has any, and that is never stored.
 	FormerCounts map[int32]int32 `json:"-"`
+	// KeylessFirst is that of [fetch.Rule]. Only such a view can have it.
+	KeylessFirst bool `json:"-"`
 	// FailOnDataLoss is a stored flag without effect, which nothing sets any more. Daemons up to v0.5.0 act on it.
 	FailOnDataLoss bool `json:",omitempty"`
 	// Listed puts the view into every client's list of all topics, where pattern subscriptions match it.

@@ -54,13 +54,22 @@ func (im *Image) appendHeader(dst []byte) []byte {
 	return binary.AppendUvarint(dst, uint64(len(im.Summaries)))
 }
 
+// The flag bits of a key. Only an application's record of cluster version 2 can cause the second.
+const flagCommitted, flagKeylessFirst = 1, 2
+
+func (k *Key) flags() (flags byte) {
+	if k.Committed {
+		flags |= flagCommitted
+	}
+	if k.Rule.KeylessFirst {
+		flags |= flagKeylessFirst
+	}
+	return flags
+}
+
 // appendHeader appends all of a summary that comes before its buckets.
 func (s *Summary) appendHeader(dst []byte) []byte {
-	level := byte(0)
-	if s.Committed {
-		level = 1
-	}
-	dst = append(append(codec.AppendString(dst, s.Topic), s.TopicID[:]...), level)
+	dst = append(append(codec.AppendString(dst, s.Topic), s.TopicID[:]...), s.flags())
 	for _, n := range []int32{s.Partition, s.Rule.Partitions, s.Epoch, s.BatchEpoch} {
 		dst = codec.AppendVarint(dst, int64(n))
 	}
@@ -124,8 +133,9 @@ func Decode(b []byte) (*Image, error) {
 func readSummary(r *codec.Reader) *Summary {
 	s := new(Summary)
 	s.Topic, s.TopicID = r.Name(), r.ID()
-	level := r.Byte()
-	s.Committed, s.Partition, s.Rule.Partitions, s.Epoch, s.BatchEpoch = level == 1, r.Int32(), r.Int32(), r.Int32(), r.Int32()
+	flags := r.Byte()
+	s.Committed, s.Rule.KeylessFirst = flags&flagCommitted != 0, flags&flagKeylessFirst != 0
+	s.Partition, s.Rule.Partitions, s.Epoch, s.BatchEpoch = r.Int32(), r.Int32(), r.Int32(), r.Int32()
 	s.LogStart, s.AbortedEnd, s.AbortsBelow = readOffset(r, 0), readOffset(r, 0), readOffset(r, 0)
 	at := int64(0)
 	for range r.Count(spanBytes) {
@@ -144,7 +154,7 @@ func readSummary(r *codec.Reader) *Summary {
 			bucket.Runs, at = append(bucket.Runs, Run{first, last, readOffset(r, 0)}), last+1
 		}
 	}
-	if level > 1 || s.Partition < 0 || len(s.Buckets) == 0 {
+	if flags != s.flags() || s.Partition < 0 || len(s.Buckets) == 0 {
 		r.Fail(codec.ErrRange)
 	}
 	return s

@@ -21,14 +21,8 @@ type Image struct {
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }
 
 func compareKeys(a, b *Key) int {
-	level := func(k *Key) int {
-		if k.Committed {
-			return 1
-		}
-		return 0
-	}
 	return cmp.Or(strings.Compare(a.Topic, b.Topic), slices.Compare(a.TopicID[:], b.TopicID[:]), cmp.Compare(a.Partition, b.Partition),
-		cmp.Compare(a.Rule.Partitions, b.Rule.Partitions), cmp.Compare(a.Rule.Factor, b.Rule.Factor), level(a)-level(b))
+		cmp.Compare(a.Rule.Partitions, b.Rule.Partitions), cmp.Compare(a.Rule.Factor, b.Rule.Factor), cmp.Compare(a.flags(), b.flags()))
 }
 
 func (im *Image) search(k Key) (int, bool) {

@@ -12,6 +12,7 @@ const (
 	inputRepartition = 1
 	inputHistory     = 2
 	inputRetired     = 4
+	inputOrdered     = 8 // from cluster version 2 on
 
 	appSparesDefaults = 0x80 // a flag bit beside the phase
 	appAcceptsLate    = 0x40 // likewise
@@ -50,6 +51,9 @@ func appendScaledApp(dst []byte, r *ScaledApp) []byte {
 		}
 		if in.Retired {
 			flags |= inputRetired
+		}
+		if in.Ordered {
+			flags |= inputOrdered
 		}
 		if in.HasHistory() {
 			flags |= inputHistory
@@ -133,11 +137,12 @@ func readScaledApp(r *reader) *ScaledApp {
 		if a.Parted {
 			in.Kept = r.Int32()
 		}
-		if flags&^(inputRepartition|inputHistory|inputRetired) != 0 || in.HasHistory() != (flags&inputHistory != 0) {
+		if flags&^(inputRepartition|inputHistory|inputRetired|inputOrdered) != 0 || in.HasHistory() != (flags&inputHistory != 0) {
 			r.Fail(codec.ErrRange)
 		}
 		in.Repartition = flags&inputRepartition != 0
 		in.Retired = flags&inputRetired != 0
+		in.Ordered = flags&inputOrdered != 0
 		a.Inputs = append(a.Inputs, in)
 	}
 	for range r.Count(minScaledTopic) {

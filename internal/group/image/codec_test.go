@@ -104,6 +104,9 @@ func samples() map[string]Record {
 	all["scaled_app_later"] = laterScaledAppSample()
 	all["scaled_app_parted"] = partedScaledAppSample()
 	all["scaled_app_undoing"] = undoingScaledAppSample()
+	ordered := scaledAppSample()
+	ordered.Inputs[0].Ordered = true
+	all["scaled_app_ordered"] = ordered
 	all["home"] = homeSample()
 	marked := homeSample()
 	marked.Mark = 1764442700000123456

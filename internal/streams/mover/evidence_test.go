@@ -269,14 +269,19 @@ func withoutKey() []keyed {
 	return []keyed{record}
 }
 
-func TestRecordsWithoutAKeyNeedConsentUntilTheCutover(t *testing.T) {
-	a := newStopped(t, 2)
-	a.reads("orders", slices.Concat(by(user), withoutKey()))
-	a.refuses(2, "the input orders has records without a key")
-	a.request.AcceptUnordered = true
-	a.diesAt("cut", 2)
-	a.request.AcceptUnordered = false
-	require.Contains(t, strings.Join(a.scales(2).Warnings, "\n"), "Ticks that are sent to each partition no longer reach each task")
+func TestRecordsWithoutAKeyKeepTheRuleOfTheirFirstScaling(t *testing.T) {
+	for accepted, says := range map[bool]string{false: "the tasks from 2 on get none of them", true: "lose their order"} {
+		t.Run(says, func(t *testing.T) {
+			a := newStopped(t, 2)
+			a.reads("orders", slices.Concat(by(user), withoutKey()))
+			a.request.AcceptUnordered = accepted
+			for _, factor := range []int32{2, 4} {
+				require.Contains(t, strings.Join(a.scales(factor).Warnings, "\n"), says)
+				require.Equal(t, accepted, a.record().View("orders").PartitionFor(1, nil, 7) != 1)
+				a.request.AcceptUnordered = !accepted
+			}
+		})
+	}
 }
 
 func TestAPlanHasAllRefusals(t *testing.T) {
@@ -291,7 +296,7 @@ func TestAPlanHasAllRefusals(t *testing.T) {
 		require.EqualError(t, err, strings.Join(s.Report().Refusals, "\n"))
 		return s.Report()
 	}
-	flags := []string{"--assume-plain-topology", "--repartition=hourly=resize", "--store=hourly=window", "--accept-late-records", "--accept-unordered", "--assume-earliest"}
+	flags := []string{"--assume-plain-topology", "--repartition=hourly=resize", "--store=hourly=window", "--accept-late-records", "--assume-earliest"}
 	r := report()
 	require.ElementsMatch(t, flags, r.MissingFlags)
 	require.True(t, r.FlagsSuffice)

@@ -199,7 +199,7 @@ type aligner struct {
 
 func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 	from, to := a.in.From, a.in.To
-	if !a.grown && from.Partitions == to.Partitions && to.Factor%from.Factor == 0 {
+	if !a.grown && from.Partitions == to.Partitions && to.Factor%from.Factor == 0 && (from.KeylessFirst == to.KeylessFirst || from.Factor == 1) {
 		return nil // each new partition is a part of one old partition
 	}
 	logs, err := logread.Extents(ctx, client, to.Topic, to.Partitions)

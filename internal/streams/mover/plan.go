@@ -259,7 +259,7 @@ func (m *Move) own(ctx context.Context, admin *kadm.Client, details kadm.TopicDe
 		}
 		t.factor = 1
 		if in := m.Record.Input(t.Name); in != nil && !in.ReplacedWhole(t.id, t.before()) {
-			t.factor = in.Factor(m.factor())
+			t.factor, t.ordered = in.Factor(m.factor()), in.Ordered
 		}
 		topics = append(topics, t)
 	}

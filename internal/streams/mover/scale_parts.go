@@ -173,7 +173,7 @@ func (s *Scaling) announcedInputs() ([]scale.Input, error) {
 		case in == nil && keep:
 			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Kept: 1})
 		case in == nil && s.move.topology == nil && slices.Contains(s.Inputs, name):
-			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions))})
+			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Ordered: s.App.HasOrdered() && !s.request.AcceptUnordered})
 		case in == nil, keep == (in.Kept > 0):
 		case in.Kept == 1 && !slices.Contains(s.Inputs, name):
 			inputs = slices.DeleteFunc(inputs, func(other scale.Input) bool { return other.Topic == name })

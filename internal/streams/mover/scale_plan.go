@@ -34,7 +34,7 @@ type Request struct {
 	TombstoneRetention time.Duration
 	// NoBackup leaves out the backup that a rewind needs.
 	NoBackup bool
-	// AcceptLate goes on with windows behind a repartition topic, and AcceptUnordered with records that have no key.
+	// AcceptLate goes on with windows behind a repartition topic, and AcceptUnordered spreads the records without a key.
 	AcceptLate, AcceptUnordered bool
 }
 
@@ -223,9 +223,10 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 		if in.Repartition || m.topology == nil || s.App.Input(name) != nil {
 			in.Base = s.App.BaseOf(name, d.ID)
 		}
+		in.Ordered = s.App.Orders(name, d.ID, !s.request.AcceptUnordered)
 		s.wanted.Inputs = append(s.wanted.Inputs, in)
 		if !in.Repartition {
-			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: in.Factor(m.factor())}})
+			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: in.Factor(m.factor()), KeylessFirst: in.Ordered}})
 		}
 	}
 	stray := m.refuseStrayFlags(s.topics)
@@ -333,7 +334,7 @@ func (s *Scaling) examine(ctx context.Context) (err error) {
 	if err := inOrder(ctx, s.classifier.read, s.examineKeptJoins); err != nil {
 		return err
 	}
-	err = s.offerKeeps(errors.Join(s.classifier.classify(time.Now()), s.refuseLateRecords(), s.refuseUnordered(ctx), s.refuseJoins()))
+	err = s.offerKeeps(errors.Join(s.classifier.classify(time.Now()), s.refuseLateRecords(), s.sampleInputs(ctx), s.refuseJoins()))
 	for _, t := range s.stores() {
 		if t.evidence != nil && t.evidence.Records == 0 && t.scaledAs == "" {
 			t.Kind = "" // its first entries decide

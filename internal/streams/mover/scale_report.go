@@ -149,7 +149,7 @@ func (s *Scaling) Report() Report {
 			r.Stores = append(r.Stores, StoreReport{Name: t.stem, Changelog: t.Name, Verdict: string(Keep), Declared: s.move.Stores[t.stem] == Keep, Tasks: t.before()})
 		}
 	}
-	r.Warnings = slices.Concat(s.warnings(), s.partWarnings(), s.endedKeeps())
+	r.Warnings = slices.Concat(s.warnings(), s.partWarnings(), s.endedKeeps(), s.keylessWarnings())
 	return r
 }
 

@@ -63,6 +63,7 @@ type Topic struct {
 
 	id       [16]byte
 	factor   int32                  // tasks for each partition: above 1 for a repartition topic of a scaled application
+	ordered  bool                   // see [scale.Input.Ordered]
 	scaling  *journal.Progress      // of its latest scaling in place; may be nil
 	scaledAs Kind                   // by which a scaling in place has divided it; "": none has
 	provenAs Kind                   // by records that the application may purge; "": it is not
@@ -79,5 +80,5 @@ func (t *Topic) inPlace() bool { return t.Name == t.Copy }
 
 // view returns the topic as its tasks read it.
 func (t *Topic) view() *view.View {
-	return &view.View{Name: t.Name, Topic: t.Name, Partitions: t.before(), Factor: t.factor}
+	return &view.View{Name: t.Name, Topic: t.Name, Partitions: t.before(), Factor: t.factor, KeylessFirst: t.ordered}
 }

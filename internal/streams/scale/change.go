@@ -68,7 +68,9 @@ func (as Apps) Successor(wanted *App, now int64) (*App, error) {
 		return old.undoing(next), nil
 	}
 	for i := range next.Inputs {
-		inherit(&next.Inputs[i], old.Input(next.Inputs[i].Topic))
+		in := &next.Inputs[i]
+		inherit(in, old.Input(in.Topic))
+		in.Ordered = old.Orders(in.Topic, in.ID, in.Ordered)
 	}
 	if err := errors.Join(next.Validate(), old.admits(next), as.admit(next)); err != nil {
 		return nil, Refusef("%v", err)

@@ -18,6 +18,9 @@ type Input struct {
 	Base int32 `json:"base,omitempty"`
 	// Kept, unless 0, is the topic's factor whatever that of the application is.
 	Kept int32 `json:"kept,omitempty"`
+	// Ordered says that records without a key go to the first task of their real partition. Otherwise they are spread by their offsets.
+	// It cannot change while the topic is divided: the tasks stand at different offsets, and such records would fall between them.
+	Ordered bool `json:"ordered,omitempty"`
 	// Growths counts how often the application has followed a growth of the topic.
 	Growths int32 `json:"growths,omitempty"`
 	// Retired says that the last members did not read the topic. It keeps its factor and offsets for a rollback of their release.
@@ -29,7 +32,7 @@ type Input struct {
 // Equal reports whether all fields are the same but Retired, which no client notices.
 func (in Input) Equal(other Input) bool {
 	return in.Topic == other.Topic && in.ID == other.ID && in.Partitions == other.Partitions && in.Repartition == other.Repartition &&
-		in.Base == other.Base && in.Kept == other.Kept && in.Growths == other.Growths && slices.Equal(in.Levels, other.Levels)
+		in.Base == other.Base && in.Kept == other.Kept && in.Ordered == other.Ordered && in.Growths == other.Growths && slices.Equal(in.Levels, other.Levels)
 }
 
 // Factor returns the tasks for each real partition, at a factor of the application.
@@ -80,6 +83,19 @@ func (a *App) WithoutRetired() *App {
 	return read
 }
 
+// HasOrdered reports whether an input of the application has [Input.Ordered]. A source that a release adds then gets it too.
+func (a *App) HasOrdered() bool {
+	return slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.Ordered })
+}
+
+// Orders returns the [Input.Ordered] with which a topic enters the next scaling of the application, which may be nil.
+func (a *App) Orders(topic string, id [16]byte, wanted bool) bool {
+	if in := a.Divided(topic); in != nil && in.ID == id {
+		return in.Ordered
+	}
+	return wanted
+}
+
 // Divided returns an input whose partitions the tasks of the application, which may be nil, share; nil if the topic is none.
 func (a *App) Divided(topic string) *Input {
 	if in := a.Input(topic); in != nil && in.Factor(a.Factor) > 1 {
@@ -113,6 +129,6 @@ func (a *App) View(topic string) *view.View {
 	}
 	return &view.View{
 		Name: in.Topic, ID: in.ID, Topic: in.Topic, TopicID: in.ID, Partitions: in.Partitions, Factor: in.Factor(a.Factor),
-		FormerCounts: in.formerCounts(),
+		FormerCounts: in.formerCounts(), KeylessFirst: in.Ordered,
 	}
 }

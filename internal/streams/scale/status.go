@@ -13,7 +13,7 @@ type Status struct {
 	// KnowsParts is set from v0.5.0 on. An older daemon would accept a kept sub-topology or a divided foreign-key join, and silently
 	// serve neither.
 	KnowsParts bool `json:"knows_parts,omitempty"`
-	// KnowsUndo says that every daemon can store the phase [Undoing].
+	// KnowsUndo says that every daemon can store the phase [Undoing], and [Input.Ordered].
 	KnowsUndo bool `json:"knows_undo,omitempty"`
 
 	App *App `json:"app,omitempty"` // nil: the application has no record

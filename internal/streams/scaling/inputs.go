@@ -39,7 +39,7 @@ func (d *Driver) afterRecreation(ctx context.Context, status *scale.Status, in, 
 	if gone, err := d.Cluster.TopicGone(ctx, in.ID); err != nil || !gone {
 		return nil, fmt.Errorf("it goes on once two brokers confirm that the former %s is deleted", in.Topic)
 	}
-	now.Base, now.Kept = in.Base, in.Kept
+	now.Base, now.Kept, now.Ordered = in.Base, in.Kept, in.Ordered
 	switch app := status.App; {
 	case in.ReplacedWhole(now.ID, now.Partitions) && app.Parted: // nothing else has its size at the next reset
 		now.Base, now.Kept = app.Factor, min(in.Kept, 1)

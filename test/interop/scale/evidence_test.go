@@ -44,11 +44,7 @@ func TestEvidence(t *testing.T) {
 			a.writes(a.Topic, compactKey)
 			a.hasResults("2")
 		}},
-		{"no keys", "rows", 1, func(a *ordinary) {
-			a.begins("")
-			a.refuses("records without a key.*--accept-unordered", a.scaleArgs(4, "--store=state=key-value", "--repartition=KSTREAM-TOTABLE-0000000002=resize")...)
-			a.followsDryRun()
-		}},
+		{"no keys", "rows", 1, keepsKeylessOrder},
 		{"empty partitions", "count", 2, func(a *ordinary) { emptyPartitions(a, 1) }},
 		{"empty virtual partitions", "count", 2, func(a *ordinary) { emptyPartitions(a, 2) }},
 		{"grown input", "count", 2, movesAfterGrowth},

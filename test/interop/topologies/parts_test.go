@@ -55,7 +55,7 @@ func (s *scenario) joinsUncheckedKeys(release []node, n node) bool {
 
 func (s *scenario) obstructed(release []node) map[int]bool {
 	part, whole := parts(release), map[int]bool{}
-	if s.spaced() || s.trait == lateRecords || s.trait == orderWithoutKeys {
+	if s.spaced() || s.trait == lateRecords {
 		whole[part[0]] = true
 	}
 	for _, n := range release {

@@ -101,11 +101,6 @@ var reasons = []reason{
 		flag:  func(claim) string { return "--assume-earliest" },
 	},
 	{
-		name: "records without a key", message: `the input (\S+) has records without a key`, guide: "records without a key",
-		holds: func(c claim) bool { return c.keyless && c.node.ID == 0 },
-		flag:  func(c claim) string { return flagIf(c.trait != orderWithoutKeys, "--accept-unordered") },
-	},
-	{
 		name: "a store has other keys than its input", message: `the store (\S+) has other keys than its input`, guide: "other keys than its input",
 		holds: claim.hasOtherKeys, flag: claim.program,
 	},
@@ -178,9 +173,6 @@ func (r *run) checkConsent(flags []string) {
 	whole, part := r.wholeParts(r.release), parts(r.release)
 	if whole[part[0]] {
 		return
-	}
-	if r.keyless {
-		assert.Contains(r.T, flags, "--accept-unordered")
 	}
 	if slices.ContainsFunc(r.release, func(n node) bool { return n.shuffled && n.hasWindowsBehindRepartition() }) {
 		assert.Contains(r.T, flags, "--accept-late-records")
