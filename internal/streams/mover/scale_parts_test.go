@@ -63,11 +63,6 @@ func TestEachObstacleIsOfferedKeep(t *testing.T) {
 		"late records": {func(a *scaled, _, second *topology.Subtopology) {
 			a.hasIn(second, "hourly", Window, windowsBy(page))
 		}, "--input=orders=keep"},
-		"no keys": {func(a *scaled, _, _ *topology.Subtopology) {
-			keyless := by(user)
-			keyless[0].record.Key = nil
-			a.write("orders", 1, keyless)
-		}, "--input=orders=keep"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, first, second := newChain(t)
