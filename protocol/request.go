@@ -54,6 +54,8 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 		return newStreamsHeartbeat(m, client), nil
 	case *kmsg.StreamsGroupDescribeRequest:
 		return newStreamsDescribe(m, client), nil
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateRequest:
+		return &DescriptionUpdate{m}, nil
 	case *kmsg.OffsetFetchRequest:
 		return newOffsetFetch(m, client), nil
 	case *kmsg.JoinGroupRequest:

@@ -3,7 +3,7 @@ package protocol
 // StreamsGroupDescribe, key 89 (KIP-1071).
 //
 //	v0  flexible; group ids, authorized operations when asked for
-//	v1  the assignor; the description of the topology when asked for, which is never stored here
+//	v1  the assignor; the description of the topology when asked for, which package coordinator adds
 
 import (
 	"cmp"

@@ -3,7 +3,7 @@ package protocol
 // StreamsGroupHeartbeat, key 88 (KIP-1071).
 //
 //	v0  flexible
-//	v1  the acceptable recovery lag has 64 bits; the status for missing client tags
+//	v1  the acceptable recovery lag has 64 bits; the status for missing client tags; the response can ask for the description
 
 import (
 	"strings"

@@ -20,6 +20,7 @@ const (
 	data                 // bytes, not nullable
 	list                 // array of of
 	optional             // a structure of of that may be null
+	nested               // a structure of of
 )
 
 // field is one field of a request in the order of the bytes, in the versions since to until.
@@ -46,6 +47,8 @@ func arr(since int16, of ...field) field {
 
 func opt(of ...field) field { return field{kind: optional, until: always, of: of} }
 
+func nest(of ...field) field { return field{kind: nested, until: always, of: of} }
+
 func (f field) to(version int16) field { f.until = version; return f }
 
 func (f field) nullFrom(version int16) field { f.nullable = version; return f }
@@ -57,6 +60,9 @@ var (
 	topicInfos  = arr(0, str(0), fix(6, 0), arr(0, str(0), str(0)))
 	indexes     = arr(0, fix(2, 0))
 )
+
+// describedNode is a node in StreamsGroupTopologyDescriptionUpdate.
+var describedNode = []field{str(0), fix(1, 0), arr(0, str(0)), str(0), arr(0, str(0)), arr(0, str(0))}
 
 // layouts holds the own requests that have arrays, as Kafka's message definitions give them.
 var layouts = map[int16][]field{
@@ -96,6 +102,9 @@ var layouts = map[int16][]field{
 		taskIDs, taskIDs, taskIDs, str(0), opt(str(0), fix(2, 0)), arr(0, str(0), str(0)).nullFrom(0), taskOffsets, taskOffsets, fix(1, 0),
 	},
 	int16(kmsg.StreamsGroupDescribe): {arr(0, str(0)), fix(1, 0), fix(1, 1)},
+	int16(kmsg.StreamsGroupTopologyDescriptionUpdate): {
+		str(0), str(0), fix(4, 0), nest(arr(0, str(0), arr(0, describedNode...)), arr(0, nest(describedNode...), nest(describedNode...))),
+	},
 }
 
 // checkNulls rejects a request with a null in a non-nullable field. kmsg has already decoded body into msg without an error.
@@ -160,6 +169,8 @@ func (w *walker) field(f *field) {
 		if marker := w.span(1); marker != nil && int8(marker[0]) != -1 {
 			w.structure(f.of)
 		}
+	case nested:
+		w.structure(f.of)
 	case list:
 		// An element has a byte at least: the bytes bound the loop, not the length.
 		for n := w.length(f.nullable); n > 0 && !w.short && !w.null; n-- {

@@ -36,6 +36,7 @@ var own = [...]Range{
 	{Key: 69, Min: 0, Max: 1}, // ConsumerGroupDescribe; likewise
 	{Key: 88, Min: 0, Max: 1}, // StreamsGroupHeartbeat; likewise
 	{Key: 89, Min: 0, Max: 1}, // StreamsGroupDescribe; likewise
+	{Key: 93, Min: 0, Max: 0}, // StreamsGroupTopologyDescriptionUpdate; likewise
 }
 
 // hidden lists the keys that no client of ours may use.
@@ -46,7 +47,6 @@ var hidden = [...]int16{
 	56, 58, 62, 63, 67, // AlterPartition, Envelope, broker registration, heartbeat, AllocateProducerIds
 	64, 70, 73, 80, 81, 82, 94, // registration and voters of controllers
 	83, 84, 85, 86, 87, // state of share groups, brokers among themselves
-	93, // StreamsGroupTopologyDescriptionUpdate: sent only if a heartbeat's response asks for it, which none does
 }
 
 const (

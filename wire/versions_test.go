@@ -26,9 +26,9 @@ func TestOwnVersionsAreThoseOfKafka44(t *testing.T) {
 func TestClassOf(t *testing.T) {
 	for key, want := range map[int16]Class{
 		0: Passed, 1: Passed, 3: Passed, 17: Passed, 18: Passed, 22: Passed, 26: Passed, 60: Passed, 75: Passed, 76: Passed, 79: Passed, 92: Passed,
-		8: Own, 9: Own, 10: Own, 11: Own, 12: Own, 13: Own, 14: Own, 15: Own, 16: Own, 28: Own, 42: Own, 47: Own, 68: Own, 69: Own, 88: Own, 89: Own,
+		8: Own, 9: Own, 10: Own, 11: Own, 12: Own, 13: Own, 14: Own, 15: Own, 16: Own, 28: Own, 42: Own, 47: Own, 68: Own, 69: Own, 88: Own, 89: Own, 93: Own,
 		4: Hidden, 7: Hidden, 27: Hidden, 52: Hidden, 58: Hidden,
-		83: Hidden, 93: Hidden, 94: Hidden,
+		83: Hidden, 94: Hidden,
 		-1: Hidden, 95: Hidden, 32767: Hidden, -32768: Hidden,
 	} {
 		require.Equal(t, want, ClassOf(key), "key %d", key)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/mover"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
@@ -23,6 +25,7 @@ type scaleFlags struct {
 	request     mover.Request
 	state       stateFlags
 	inputs      []string
+	topology    string // a file
 	dryRun, yes bool
 	words       []string // of the command line, but for --dry-run
 }
@@ -31,8 +34,11 @@ type scaleFlags struct {
 type scaleReport struct {
 	Executed bool `json:"executed"`
 	mover.Report
-	// Command would run the plan, with the missing flags. It is absent after a run, and if no flag ends some refusal.
+	// Command would run the plan, with the missing flags. It is absent after a run, if no flag ends some refusal, and if a flag
+	// is needed that only the operator may add.
 	Command string `json:"command,omitempty"`
+	// unfinished is the command without such flags.
+	unfinished string
 }
 
 func (a *app) streamsScaleCommand() *cobra.Command {
@@ -53,6 +59,9 @@ scaling makes a backup, and streams undo is the way back.`,
 				return err
 			}
 			defer f.state.closePrograms()
+			if err := f.readTopology(); err != nil {
+				return err
+			}
 			if !cmd.Flags().Changed("tombstone-retention") {
 				f.request.TombstoneRetention = 0 // that of an earlier run stays
 			}
@@ -79,23 +88,28 @@ scaling makes a backup, and streams undo is the way back.`,
 	fs.BoolVar(&f.state.move.AssumeNoStreamPartitioner, "assume-no-stream-partitioner", false, noStreamPartitionerUsage)
 	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize`: this repartition topic has no fixed size, and the default partitioner; "+
 		"NAME=keep: the sub-topology that reads it keeps its tasks. Can be repeated")
-	fs.StringArrayVar(&f.inputs, "input", nil, "`TOPIC=keep`: the sub-topology that reads this source topic keeps its tasks; TOPIC=resize: it does not. Can be repeated")
-	fs.BoolVar(&f.state.move.AssumePlain, "assume-plain-topology", false,
-		"declare that there is no source by pattern, and that each versioned store and input as a changelog is kept; needed with the classic protocol")
+	fs.StringArrayVar(&f.inputs, "input", nil, "`TOPIC=keep`: the sub-topology that reads this source topic keeps its tasks; TOPIC=resize: it does not, "+
+		"and if the application writes that topic, it does so with the default partitioner. Can be repeated")
+	fs.StringVar(&f.topology, "topology", "", "`FILE` with the description of the topology, as from the JMX attribute topology-description or a log; "+
+		"needed unless the application sends it with group.protocol=streams")
+	fs.StringArrayVar(&f.request.Vouched.PerKey, "per-key", nil, "declare that the processors `NAME,...` use only the state of their record's key. Can be repeated")
+	fs.StringArrayVar(&f.request.Vouched.Lost, "accept-state-loss", nil, "continue even if the stores `NAME,...`, which have no changelog, begin empty in the new tasks. Can be repeated")
+	fs.StringArrayVar(&f.request.Vouched.Removed, "assume-removed", nil, "declare that an earlier release has left the topics `NAME,...`, which the description lacks. Can be repeated")
+	fs.StringArrayVar(&f.state.move.Unversioned, "assume-unversioned", nil, "declare that the store `NAME` is not versioned, although it has a min.compaction.lag.ms. Can be repeated")
 	fs.BoolVar(&f.state.move.AssumeEarliest, "assume-earliest", false,
 		"declare that all sources have auto.offset.reset=earliest; needed if a running task has no committed offset in a partition with records")
 	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
-	fs.StringArrayVar(&f.state.move.Unjoined, "assume-unjoined", nil, unjoinedUsage)
 	fs.BoolVar(&f.request.AcceptLate, "accept-late-records", false, "continue even if windows behind a repartition topic will drop records of a backlog as late")
 	fs.BoolVar(&f.request.AcceptUnordered, "accept-unordered", false, "spread the records without a key over all tasks, which loses their order")
+	fs.BoolVar(&f.request.AcceptOld, "accept-old-version", false, "continue even if Kafka Streams is older than "+scale.OldestVersion+", and may give wrong results with several tasks")
 	fs.StringArrayVar(&f.request.ClientIDs, "client-id", nil, "`PREFIX` of the client.id, if the application sets one. Can be repeated")
 	fs.StringArrayVar(&f.request.RemovedClientIDs, "remove-client-id", nil, "`PREFIX` of an earlier --client-id that no instance uses any more. Can be repeated")
 	fs.DurationVar(&f.request.WarmUpTimeout, "warm-up-timeout", 10*time.Minute, "with group.protocol=streams: how long new tasks may restore before the pause; 0: not at all")
 	fs.DurationVar(&f.request.TombstoneRetention, "tombstone-retention", mover.DefaultTombstoneRetention,
 		"how long the changelogs keep tombstones for disks from before the scaling, until streams end-retention; it stays for later runs")
-	onlyOnCommandLine(cmd, "factor", "tombstone-retention", "dry-run", "yes", "store", "repartition", "input", "assume-plain-topology", "assume-earliest",
-		"assume-unjoined", "accept-late-records", "accept-unordered", "accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
-	onlyOnCommandLine(cmd, "store-key", "assume-no-stream-partitioner")
+	onlyOnCommandLine(cmd, "factor", "tombstone-retention", "dry-run", "yes", "store", "repartition", "input", "topology", "assume-earliest",
+		"accept-late-records", "accept-unordered", "accept-expired-windows", "client-id", "remove-client-id", "warm-up-timeout")
+	onlyOnCommandLine(cmd, "store-key", "assume-no-stream-partitioner", "per-key", "accept-state-loss", "assume-removed", "assume-unversioned", "accept-old-version")
 	fs.BoolVar(&f.request.NoBackup, "no-backup", false, "do not copy the state for streams undo --rewind")
 	onlyOnCommandLine(cmd, "no-backup")
 	f.kafkaFlags(cmd)
@@ -121,6 +135,35 @@ func (f *scaleFlags) check() (err error) {
 	return f.state.parse()
 }
 
+func (f *scaleFlags) readTopology() error {
+	if f.topology == "" {
+		return nil
+	}
+	file, err := os.ReadFile(f.topology)
+	if err != nil {
+		return usagef("--topology: %v", err)
+	}
+	f.request.Description, err = description.Parse(file)
+	if err != nil {
+		return usagef("--topology %s: %v", f.topology, err)
+	}
+	return nil
+}
+
+// propose sets the command that would run the plan.
+func (r *scaleReport) propose(words []string) {
+	flags := slices.DeleteFunc(slices.Clone(r.MissingFlags), func(flag string) bool { return slices.Contains(r.Reserved, flag) })
+	line := shellLine(slices.Concat(withoutOverruled(words, flags), flags, r.ProvenFlags))
+	if len(r.Reserved) > 0 {
+		r.unfinished = line
+	} else {
+		r.Command = line
+	}
+	for _, flag := range r.ProvenFlags {
+		r.Warnings = append(r.Warnings, flag+" is proven by records that the application will purge, so keep it in the command below.")
+	}
+}
+
 func (a *app) scale(ctx context.Context, application mover.Application, f *scaleFlags) error {
 	bar := &progressBar{w: a.stderr, redraw: isTerminal(a.stderr), printedAt: time.Now()}
 	f.request.Declared, f.request.Observer = f.state.move, bar
@@ -132,10 +175,7 @@ func (a *app) scale(ctx context.Context, application mover.Application, f *scale
 	plan := scaleReport{Report: scaling.Report()}
 	if err != nil || f.dryRun {
 		if plan.FlagsSuffice {
-			plan.Command = shellLine(slices.Concat(withoutOverruled(f.words, plan.MissingFlags), plan.MissingFlags, plan.ProvenFlags))
-			for _, flag := range plan.ProvenFlags {
-				plan.Warnings = append(plan.Warnings, flag+" is proven by records that the application will purge, so keep it in the command below.")
-			}
+			plan.propose(f.words)
 		}
 		return errors.Join(err, a.printScaling(f.output, plan))
 	}
@@ -186,6 +226,8 @@ func (a *app) printScaling(output format, r scaleReport) error {
 		summary = fmt.Sprintf("Expected pause: about %.0f s. Nothing has been changed.", float64(r.ExpectedPause)/1000)
 	}
 	switch {
+	case r.unfinished != "":
+		summary += "\nRead each refusal. This command lacks the flags that accept a loss or vouch for your code. Add each only if its refusal's condition holds:\n  " + r.unfinished
 	case r.Command == "":
 	case len(r.MissingFlags) > 0:
 		summary += "\nRead each refusal. If all their conditions hold, run:\n  " + r.Command

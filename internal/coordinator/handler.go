@@ -45,6 +45,7 @@ func (l *Loop) Resign(leader uint64) {
 			return
 		}
 		l.leading.Store(false)
+		l.descriptions.clear()
 		l.txns.Resign()
 		l.core.Resign(now)
 		l.cfg.Logger.Info("no longer leading", zap.Uint64("leader", leader), zap.Uint64("index", l.core.index))

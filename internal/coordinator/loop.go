@@ -72,10 +72,11 @@ type Loop struct {
 	txns      transactions
 	isRange   func(group string) bool // a method value, stored once so that each commit need not allocate it
 
-	configure   func(*group.Config) // the last argument of [Loop.Configure], to repeat after a Load; nil: none
-	outsiders   outsiders
-	commitOrder commitOrder
-	unready     sync.Map // the names of the streams groups whose last response had NotReady
+	configure    func(*group.Config) // the last argument of [Loop.Configure], to repeat after a Load; nil: none
+	outsiders    outsiders
+	commitOrder  commitOrder
+	unready      sync.Map // the names of the streams groups whose last response had NotReady
+	descriptions descriptions
 
 	backlogsDue func()          // see [Loop.OnBacklogsDue]; may be nil
 	found       []foundBacklogs // results of lookups that the machine has yet to get, oldest first

@@ -42,6 +42,8 @@ func (l *Loop) Serve(c Call) {
 		l.prepareHeartbeat(r, q)
 	case *protocol.StreamsHeartbeat:
 		l.prepareStreamsHeartbeat(r, q)
+	case *protocol.DescriptionUpdate:
+		l.descriptions.receive(q.Msg)
 	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {
@@ -50,6 +52,9 @@ func (l *Loop) Serve(c Call) {
 		}
 	default:
 		r.Read = r.Key == int16(kmsg.DescribeGroups) || r.Key == int16(kmsg.ConsumerGroupDescribe) || r.Key == int16(kmsg.StreamsGroupDescribe)
+		if msg, ok := c.Msg.(*kmsg.StreamsGroupDescribeRequest); ok && msg.IncludeTopologyDescription {
+			r.Request = describeWithDescriptions{req, &l.descriptions}
+		}
 	}
 	if !l.admit(r, c.Msg, c.ClientID) {
 		return

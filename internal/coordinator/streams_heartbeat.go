@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
@@ -20,11 +21,8 @@ func (l *Loop) prepareStreamsHeartbeat(r *Request, h *protocol.StreamsHeartbeat)
 		return
 	}
 	h.Configure(l.cfg.StreamsConfig(name, h.Joins()))
-	if h.Leaves() {
-		return
-	}
 	r.Request = &streamsHeartbeat{h, l}
-	if _, unready := l.unready.Load(name); !unready && !h.Joins() {
+	if _, unready := l.unready.Load(name); h.Leaves() || !unready && !h.Joins() {
 		return
 	}
 	topics := slices.Concat(g.topics, h.Topics())
@@ -36,7 +34,7 @@ func (l *Loop) prepareStreamsHeartbeat(r *Request, h *protocol.StreamsHeartbeat)
 	}
 }
 
-// streamsHeartbeat notes from its result whether the group is ready.
+// streamsHeartbeat notes from its result whether the group is ready, and asks for the description of its topology.
 type streamsHeartbeat struct {
 	*protocol.StreamsHeartbeat
 	loop *Loop
@@ -44,10 +42,16 @@ type streamsHeartbeat struct {
 
 // Answer implements protocol.Request.
 func (h *streamsHeartbeat) Answer(res event.Result) kmsg.Response {
-	if r := res.(*event.StreamsHeartbeatResult); r.Code == image.None {
+	r, resp := res.(*event.StreamsHeartbeatResult), h.StreamsHeartbeat.Answer(res).(*kmsg.StreamsGroupHeartbeatResponse)
+	if r.Code != image.None {
+		return resp
+	}
+	if !h.Leaves() {
 		h.loop.noteReadiness(h.Group(), !r.NotReady)
 	}
-	return h.StreamsHeartbeat.Answer(res)
+	// A daemon of v0.5.0 would not take the member's answer.
+	resp.TopologyDescriptionRequired = h.loop.descriptions.heard(h.Group(), r.MemberID, h.Joins(), h.Leaves()) && h.loop.cfg.Group.Reached(version.V2)
+	return resp
 }
 
 func (l *Loop) noteReadiness(group string, ready bool) {

@@ -215,7 +215,7 @@ func TestStreamsAPIsAreOfferedOnceAllDaemonsHaveThem(t *testing.T) {
 
 		s.streamsGroups.Store(true)
 		keys, feature = offered()
-		require.Equal(t, []int16{88, 89}, keys)
+		require.Equal(t, []int16{88, 89, 93}, keys)
 		require.True(t, feature)
 		member := dialRaw(t, s.port(0))
 		member.streamsStatus()

@@ -127,7 +127,7 @@ func TestAPIVersionsKeys(t *testing.T) {
 		} {
 			require.Equal(t, want, keys[key], "key %d", key)
 		}
-		for _, key := range []int16{27, 93, 250} {
+		for _, key := range []int16{27, 250} {
 			require.NotContains(t, keys, key)
 		}
 		if version >= 1 {

@@ -227,6 +227,7 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 	delete(own, keyConsumerDescribe)
 	delete(own, keyStreamsHeartbeat)
 	delete(own, keyStreamsDescribe)
+	delete(own, keyStreamsTopology)
 	return len(own) == 0
 }
 

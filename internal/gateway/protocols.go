@@ -13,11 +13,14 @@ const (
 	keyConsumerDescribe  = int16(kmsg.ConsumerGroupDescribe)
 	keyStreamsHeartbeat  = int16(kmsg.StreamsGroupHeartbeat)
 	keyStreamsDescribe   = int16(kmsg.StreamsGroupDescribe)
+	keyStreamsTopology   = int16(kmsg.StreamsGroupTopologyDescriptionUpdate)
 )
 
 func isConsumerKey(key int16) bool { return key == keyConsumerHeartbeat || key == keyConsumerDescribe }
 
-func isStreamsKey(key int16) bool { return key == keyStreamsHeartbeat || key == keyStreamsDescribe }
+func isStreamsKey(key int16) bool {
+	return key == keyStreamsHeartbeat || key == keyStreamsDescribe || key == keyStreamsTopology
+}
 
 func (d *Directory) offersConsumerProtocol() bool {
 	return d.cfg.ConsumerProtocol != nil && d.cfg.ConsumerProtocol()

@@ -55,3 +55,6 @@ func (s *Server) ResetHeld(app string) {
 
 // TaskStarts returns where the levelling tasks of an input have begun to read at this daemon.
 func (s *Server) TaskStarts(app, input string) scale.Starts { return s.fetch.Starts.Of(app, input) }
+
+// StreamsVersions returns the versions that the members of a classic application have stated to this daemon.
+func (s *Server) StreamsVersions(app string) []scale.Sighting { return s.clients.StreamsVersions(app) }

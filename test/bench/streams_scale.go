@@ -209,7 +209,7 @@ func (e *env) expireFirst(ctx context.Context, topic string) error {
 }
 
 func (d *viewDaemon) scale(ctx context.Context, s streamsSpec, flags ...string) (peakMiB float64, err error) {
-	args := []string{"streams", "scale", s.id, "--factor", fmt.Sprint(scaleFactor), "--assume-earliest"}
+	args := []string{"streams", "scale", s.id, "--factor", fmt.Sprint(scaleFactor), "--assume-earliest", "--per-key=step,KSTREAM-PROCESSVALUES-0000000001,buffer"}
 	return d.command(ctx, slices.Concat(args, s.state.flags(), flags)...)
 }
 

@@ -59,6 +59,15 @@ func (m *streamThread) beat(t require.TestingT) {
 		require.NoError(t, err)
 	}
 	require.Zero(m.t, resp.ErrorCode, "%v", resp.ErrorMessage)
+	if resp.TopologyDescriptionRequired {
+		update := kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: "g", MemberID: m.id}
+		update.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{{SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{
+			{Name: "KSTREAM-SOURCE-0000000000", NodeType: 1, SourceTopics: []string{m.source}, Successors: []string{"KSTREAM-AGGREGATE-0000000001"}},
+			{Name: "KSTREAM-AGGREGATE-0000000001", NodeType: 2, Stores: []string{"counts"}},
+		}}}
+		_, err := update.RequestWith(testContext(m.t), seed{m.client})
+		require.NoError(t, err)
+	}
 	require.Zero(m.t, resp.UnknownTags.Len(), "notes stay among the daemons")
 	m.epoch, m.status = resp.MemberEpoch, map[int8]string{}
 	for _, s := range resp.Status {

@@ -64,6 +64,8 @@ func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 		return d.streamsHeartbeat(r)
 	case *kmsg.StreamsGroupDescribeRequest:
 		return d.streamsDescribe(r)
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateRequest:
+		return d.member(r, r.Group)
 	case *kmsg.OffsetCommitRequest:
 		return d.offsetCommit(r)
 	case *kmsg.TxnOffsetCommitRequest:
@@ -151,6 +153,8 @@ func (d decider) member(req kmsg.Request, group string) (Decision, error) {
 	case *kmsg.HeartbeatResponse:
 		r.ErrorCode = code
 	case *kmsg.LeaveGroupResponse:
+		r.ErrorCode = code
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateResponse:
 		r.ErrorCode = code
 	}
 	return Decision{Resp: resp}, nil

@@ -71,4 +71,6 @@ var Table = map[int16]Rule{
 	int16(kmsg.ConsumerGroupDescribe):  {Group: Describe, Topic: Describe, Retry: codeNotCoordinator},
 	int16(kmsg.StreamsGroupHeartbeat):  {Group: Read, Topic: Describe, Retry: codeNotCoordinator},
 	int16(kmsg.StreamsGroupDescribe):   {Group: Describe, Topic: Describe, Retry: codeNotCoordinator},
+
+	int16(kmsg.StreamsGroupTopologyDescriptionUpdate): {Group: Read, Retry: codeNotCoordinator},
 }

@@ -41,7 +41,8 @@ func (cn *Conn) describeScale(clientID string, req *kmsg.DescribeConfigsRequest)
 	if refused == nil {
 		_, input, _ := strings.Cut(r.ConfigNames[0], scale.OffsetsConfig)
 		refused = cn.askScaleAdmin(func(ctx context.Context) (err error) {
-			status, err = cn.cfg.ScaleAdmin.ScaleStatus(ctx, scale.Query{Name: strings.Clone(r.ResourceName), OffsetsOf: strings.Clone(input)})
+			q := scale.Query{Name: strings.Clone(r.ResourceName), OffsetsOf: strings.Clone(input), Versions: r.ConfigNames[0] == scale.VersionsConfig}
+			status, err = cn.cfg.ScaleAdmin.ScaleStatus(ctx, q)
 			return err
 		})
 	}

@@ -17,6 +17,7 @@ type Registry struct {
 	activity   *activity
 	collisions *recentSet // those that were logged
 	copies     copies
+	versions   streamsVersions
 }
 
 // NewRegistry returns an empty registry. Any client can cause lines in log, so it should be sampled.
@@ -29,7 +30,8 @@ func NewRegistry(topics *catalog.Catalog, log *zap.Logger) *Registry {
 
 // Conn is what one connection has shown of its client. Except for Library and RefreshesAtClose, only the goroutine that reads from the client may use it.
 type Conn struct {
-	Host string // the client's, in Kafka's form; set before the first request
+	version string // of its software, by ApiVersions
+	Host    string // the client's, in Kafka's form; set before the first request
 
 	registry  *Registry
 	bootstrap bool

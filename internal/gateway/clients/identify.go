@@ -39,6 +39,7 @@ func (cn *Conn) Identify(req *kmsg.ApiVersionsRequest) {
 		l = renamed
 	}
 	cn.library.Store(l)
+	cn.version = strings.Clone(req.ClientSoftwareVersion[:min(len(req.ClientSoftwareVersion), maxSightingBytes)])
 }
 
 // Library returns the library as far as ApiVersions has shown it; never nil. Any goroutine may call it.

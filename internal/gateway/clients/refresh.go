@@ -32,6 +32,7 @@ func (cn *Conn) NoteLibrary(req *wire.Request) {
 		return
 	}
 	cn.noted = libraryNote{strings.Clone(req.ClientID), time.Now()}
+	cn.noteVersion(req.ClientID, req.Msg)
 	for signs := cn.libraryOf(req.ClientID, kmsg.Key(req.Msg.Key()), req.Msg.GetVersion()).signs; signs != 0; signs &= signs - 1 {
 		cn.registry.activity.note(signs&-signs, cn.Sender(req.ClientID), anyTopic, time.Now())
 	}

@@ -53,6 +53,8 @@ func GroupOf(msg kmsg.Request) (m Member, ofMember, ok bool) {
 		return Member{r.Group, r.MemberID}, true, true
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return Member{r.Group, r.MemberID}, true, true
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateRequest:
+		return Member{Group: r.Group}, false, true
 	}
 	return Member{}, false, false
 }

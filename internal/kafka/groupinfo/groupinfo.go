@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
@@ -26,8 +26,9 @@ type Group struct {
 	Members   int
 	Instances int                // the processes of the members, if they are threads of Kafka Streams
 	Topology  *topology.Topology // nil unless it is a streams group of the daemon
-	// Subtopologies has the one that reads each topic, as far as the assignments of a classic Kafka Streams group show it.
-	Subtopologies map[string]int32
+	// Description is the one that a member of a streams group has sent; nil if the daemon has none.
+	Description *description.Description
+	ClientIDs   []string // of the members, if they are threads of Kafka Streams
 }
 
 // InUse reports whether the group has members, or is about to.
@@ -40,7 +41,9 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Group, erro
 	g := Group{State: classic[name].State, Members: len(classic[name].Members)}
 	if classic[name].Protocol == consumerproto.StreamsAssignor {
 		g.Instances = instances(classic[name].Members, classicProcess)
-		g.Subtopologies = subtopologies(classic[name].Members)
+		for _, m := range classic[name].Members {
+			g.ClientIDs = append(g.ClientIDs, m.ClientID)
+		}
 	}
 	if err = cmp.Or(err, classic[name].Err); ofOtherType(classic[name]) {
 		var consumer kadm.DescribedConsumerGroups
@@ -91,7 +94,7 @@ func Consuming(ctx context.Context, client *kgo.Client) (names []string, err err
 
 // describeStreams asks any broker: kgo does not route this request, and every port of the daemon serves it.
 func describeStreams(ctx context.Context, client *kgo.Client, name string) (Group, error) {
-	req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{name}}
+	req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{name}, IncludeTopologyDescription: true}
 	streamsproto.RequestStored(req)
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
@@ -102,7 +105,11 @@ func describeStreams(ctx context.Context, client *kgo.Client, name string) (Grou
 	}
 	g := &resp.Groups[0]
 	processes := instances(g.Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) string { return m.ProcessID })
-	return Group{State: g.State, Members: len(g.Members), Instances: processes, Topology: streamsproto.Stored(g)}, kerr.ErrorForCode(g.ErrorCode)
+	described := Group{State: g.State, Members: len(g.Members), Instances: processes, Topology: streamsproto.Stored(g), Description: description.FromGroup(g)}
+	for i := range g.Members {
+		described.ClientIDs = append(described.ClientIDs, g.Members[i].ClientID)
+	}
+	return described, kerr.ErrorForCode(g.ErrorCode)
 }
 
 func instances[M any](members []M, process func(M) string) int {
@@ -118,26 +125,4 @@ func classicProcess(m kadm.DescribedGroupMember) string {
 		return consumerproto.StreamsProcess(subscription.UserData)
 	}
 	return ""
-}
-
-func subtopologies(members []kadm.DescribedGroupMember) map[string]int32 {
-	byTopic := map[string]int32{}
-	for _, m := range members {
-		assignment, ok := m.Assigned.AsConsumer()
-		if !ok {
-			continue
-		}
-		var topics []string
-		for _, t := range assignment.Topics {
-			topics = append(topics, t.Topic)
-		}
-		slices.Sort(topics)
-		topics = slices.Compact(topics)
-		if ids := consumerproto.StreamsSubtopologies(assignment.UserData); len(ids) == len(topics) {
-			for i, topic := range topics {
-				byTopic[topic] = ids[i]
-			}
-		}
-	}
-	return byTopic
 }

@@ -118,7 +118,7 @@ func (c *classifier) namesake(t *Topic) *Topic {
 // repartitions returns the repartition topics that the tasks of t may read. Those of a foreign-key join bring no keys of their own.
 func (c *classifier) repartitions(t *Topic) (all []*Topic) {
 	for i := range c.topics {
-		if other := &c.topics[i]; other.repartition && other.join == nil && other.mayShareTasks(t) {
+		if other := &c.topics[i]; other.repartition && other.join == nil && other.mayShareTasks(t) && t.mayMeet(other.Name) {
 			all = append(all, other)
 		}
 	}
@@ -131,7 +131,7 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (all evidence.Sample
 		return nil, nil
 	}
 	var sources []*view.View
-	if namesake := c.namesake(t); namesake != nil && t.subtopology == nil {
+	if namesake := c.namesake(t); namesake != nil && !t.hasKnownTasks() {
 		sources = append(sources, namesake.view())
 	} else {
 		for _, in := range c.inputsOf(t) {
@@ -194,7 +194,7 @@ func (c *classifier) kind(t *Topic, s *evidence.Examination) (Kind, error) {
 
 func (c *classifier) storeKind(t *Topic, s *evidence.Examination) (Kind, error) {
 	// A store of the Processor API can have any key, also that of a topic which its own tasks do not read.
-	tasksKnown := t.subtopology != nil || c.namesake(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
+	tasksKnown := t.hasKnownTasks() || c.namesake(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
 	var proven []Kind
 	for _, kind := range t.kinds() {
 		f := s.Fits[kind]
@@ -206,6 +206,8 @@ func (c *classifier) storeKind(t *Topic, s *evidence.Examination) (Kind, error) 
 	kind := t.likeliest()
 	contradiction := c.refuseContradicted(t, kind)
 	switch f := s.Fits[kind]; {
+	case c.operatorsProve(t, kind):
+		return kind, contradiction
 	case f.Custom && f.Possible() && contradiction == nil && unsupported(t.stem) == "":
 		return "", needsFlag(t, "its producers' partitioner is no known hash of the key, so it may keep different keys together, which would go to different tasks. "+
 			"Do not go on if a processor reads the entries of other keys, or needs their order")

@@ -2,7 +2,6 @@ package mover
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 func (c *classifier) readsOnlyInputs(t *Topic, f *evidence.Fit) bool {
 	return !slices.ContainsFunc(c.repartitions(t), func(r *Topic) bool {
 		store := c.namesake(r)
-		return t.subtopology != nil || store == nil || store == t || store.settings.deleted || !f.Sketch.Disjoint(&store.evidence.Fits[KeyValue].Sketch)
+		return t.hasKnownTasks() || store == nil || store == t || store.settings.deleted || !f.Sketch.Disjoint(&store.evidence.Fits[KeyValue].Sketch)
 	})
 }
 
@@ -64,7 +63,7 @@ func (c *classifier) refuseRespelt(t *Topic, f *evidence.Fit, contradicted bool)
 		}
 		refusal := fmt.Errorf("the input %s and the store %s have equal keys with different bytes, such as %#q and %#q. One task gets both now, but they would go "+
 			"to different tasks. The producers must write the bytes of the application's key serde", s.Topic, t.stem, ofInput, ofStore)
-		meet := contradicted || t.subtopology != nil || len(t.sources) == 1 || len(t.sources.Inputs()) == 1 && c.readsOnlyInputs(t, f)
+		meet := contradicted || t.hasKnownTasks() || t.inPlace() || len(t.sources) == 1 || len(t.sources.Inputs()) == 1 && c.readsOnlyInputs(t, f)
 		switch {
 		case meet:
 			return refusal
@@ -79,7 +78,7 @@ func (c *classifier) refuseRespelt(t *Topic, f *evidence.Fit, contradicted bool)
 // refuseDisjoint refuses the joins of one task whose sides share no key: nothing shows that they serialize their keys alike.
 func (c *classifier) refuseDisjoint() (refusals []error) {
 	if c.topology == nil {
-		return c.refuseDisjointByAssignment()
+		return c.refuseDisjointByDescription()
 	}
 	for i := range c.topology.Subtopologies {
 		sub := &c.topology.Subtopologies[i]
@@ -95,37 +94,28 @@ func (c *classifier) refuseDisjoint() (refusals []error) {
 				names = append(names, sub.RepartitionSources[n].Name)
 			}
 			if left, right := c.disjoint(names); left != nil {
-				refusals = append(refusals, unlessKept(fmt.Errorf("the joined inputs %s and %s have no key in common: %s, and %s. Equal keys need the same bytes to reach the same task. "+
-					"If they have them, repeat the command once a key has occurred in both", left.Topic, right.Topic, left.Show(), right.Show()), left.Topic))
+				refusals = append(refusals, errDisjoint(left, right))
 			}
 		}
 	}
 	return refusals
 }
 
-// refuseDisjointByAssignment is refuseDisjoint for a running classic application. Its assignments show which topics one task reads, but not
-// whether it joins them.
-func (c *classifier) refuseDisjointByAssignment() (refusals []error) {
+// refuseDisjointByDescription is refuseDisjoint for a classic application, whose joins show as stores that several nodes use.
+func (c *classifier) refuseDisjointByDescription() (refusals []error) {
 	for i := range c.topics {
-		t := &c.topics[i]
-		if !t.mayPartSpellings() {
-			continue
-		}
-		for _, source := range slices.Sorted(maps.Keys(t.evidence.Fits[c.presumed(t)].FedBy)) {
-			names := slices.DeleteFunc(c.readWith(source), func(name string) bool { return slices.Contains(c.Unjoined, name) || c.moving(name) == nil })
-			if left, right := c.disjoint(names); left != nil {
-				refusals = append(refusals, unlessKept(fmt.Errorf("the inputs %s and %s have no key in common, and one task reads both: %s, and %s. If it joins them, equal keys need "+
-					"the same bytes. Only if it does not, add --assume-unjoined %[2]s", left.Topic, right.Topic, left.Show(), right.Show()), left.Topic))
+		if t := &c.topics[i]; t.meeting != nil && c.described.Shared(t.stem) && t.mayPartSpellings() {
+			if left, right := c.disjoint(t.meeting); left != nil {
+				refusals = append(refusals, errDisjoint(left, right))
 			}
 		}
 	}
 	return refusals
 }
 
-// readWith returns the topics of the classic sub-topology that reads this one, sorted; none if that is not known.
-func (m *Move) readWith(topic string) []string {
-	id, known := m.assigned[topic]
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.assigned)), func(name string) bool { return !known || m.assigned[name] != id })
+func errDisjoint(left, right *evidence.Sample) error {
+	return unlessKept(fmt.Errorf("the joined inputs %s and %s have no key in common: %s, and %s. Equal keys need the same bytes to reach the same task. "+
+		"If they have them, repeat the command once a key has occurred in both", left.Topic, right.Topic, left.Show(), right.Show()), left.Topic)
 }
 
 // mayPartSpellings reports whether the topic is a changelog whose division could separate equal keys with different bytes.

@@ -25,7 +25,7 @@ func windowsBy(key func(int) string) []keyed {
 
 // newStopped returns a classic application without topics.
 func newStopped(t *testing.T, partitions int32) *scaled {
-	return &scaled{world: newWorld(t), partitions: partitions, declared: Move{AssumePlain: true, Stores: map[string]Kind{}, Repartitions: map[string]Kind{}}}
+	return &scaled{world: newWorld(t), partitions: partitions, feeds: map[string][]string{}, declared: Move{Stores: map[string]Kind{}, Repartitions: map[string]Kind{}}}
 }
 
 // reads adds an input that the application has read to its end.
@@ -59,6 +59,7 @@ func (a *scaled) joins(stream, table func(int) string) {
 	join := reading("names", "orders", "names")
 	join.Copartitions = []topology.Copartition{{Sources: []int16{0, 1}}}
 	a.storeTopology(join)
+	a.feeds["names"] = []string{"names", "orders"}
 }
 
 const respelt = "have equal keys with different bytes, such as `{\"id\": 0}` and `{\"id\":0}`"
@@ -106,6 +107,7 @@ func TestAStoreBehindAPurgedRepartitionTopicIsDeclared(t *testing.T) {
 	a.repartitions("totals")
 	a.has("totals", KeyValue, by(page))
 	a.has("large-totals", KeyValue, by(page)[:9])
+	a.feeds["large-totals"] = []string{"app-totals" + repartition}
 	a.scales(2)
 }
 
@@ -113,15 +115,14 @@ func TestTheSidesOfAJoin(t *testing.T) {
 	t.Run("other bytes", func(t *testing.T) {
 		a := newStopped(t, 1)
 		a.joins(spaced, compact)
-		a.declared.Unjoined = []string{"orders"}
 		a.refuses(2, "the input orders and the store names "+respelt)
 	})
-	t.Run("other bytes without a topology", func(t *testing.T) {
+	t.Run("other bytes with the classic protocol", func(t *testing.T) {
 		a := newStopped(t, 1)
 		a.joins(spaced, compact)
 		a.stored = nil
 		a.refuses(2, respelt)
-		a.declared.Unjoined = []string{"orders"}
+		a.feeds["names"] = []string{"names"}
 		a.scales(2)
 	})
 	t.Run("disjoint", func(t *testing.T) {
@@ -132,14 +133,13 @@ func TestTheSidesOfAJoin(t *testing.T) {
 		a.write("orders", 1, by(page)[:1])
 		a.scales(2)
 	})
-	t.Run("disjoint without a topology", func(t *testing.T) {
+	t.Run("disjoint with the classic protocol", func(t *testing.T) {
 		a := newStopped(t, 1)
 		a.joins(user, page)
 		a.stored = nil
-		a.assigned = map[string]int32{"orders": 0, "names": 0}
-		a.refuses(2, "have no key in common, and one task reads both")
-		a.assigned = nil
-		require.Contains(t, strings.Join(a.scales(2).Warnings, "\n"), "Two inputs share no key")
+		a.refuses(2, "have no key in common")
+		a.feeds["names"] = []string{"names"}
+		a.scales(2)
 	})
 	t.Run("disjoint in two partitions", func(t *testing.T) {
 		a := newStopped(t, 2)
@@ -171,6 +171,7 @@ func TestOnlyWindowsBehindARepartitionTopicNeedConsent(t *testing.T) {
 				first.RepartitionSinks = []string{"app-" + tt.topic + repartition}
 				if tt.behind {
 					first.Changelogs, second.Changelogs = nil, first.Changelogs
+					a.feeds[tt.store] = first.RepartitionSinks
 				}
 				if protocol == "streams" {
 					a.storeTopology(first, second)
@@ -187,7 +188,6 @@ func TestOnlyWindowsBehindARepartitionTopicNeedConsent(t *testing.T) {
 	}
 }
 
-// Windows after a join have the keys of the table's input, but the timestamps of the repartitioned stream.
 func TestWindowsOfTasksThatReadAnInputAndARepartitionTopic(t *testing.T) {
 	for _, protocol := range []string{"classic", "streams"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -203,15 +203,15 @@ func TestWindowsOfTasksThatReadAnInputAndARepartitionTopic(t *testing.T) {
 				a.assigned = nil
 				a.storeTopology(both)
 			}
+			a.feeds["hourly"] = []string{"users"}
 			_, err := a.command(nil).plan(2)
 			require.NoError(t, err)
-			a.write(hourly, 1, shifted(windowsBy(user), time.Second))
+			a.feeds["hourly"] = []string{"users", "app-views" + repartition}
 			a.refuses(2, "has windows behind a repartition topic")
 		})
 	}
 }
 
-// No input has the keys of such windows, as if a repartition topic fed them.
 func TestWindowsWithOtherBytesAreNotTakenToLieBehindARepartitionTopic(t *testing.T) {
 	a := newStopped(t, 1)
 	a.reads("orders", by(spaced))
@@ -220,32 +220,20 @@ func TestWindowsWithOtherBytesAreNotTakenToLieBehindARepartitionTopic(t *testing
 	_, err := a.command(nil).plan(2)
 	require.ErrorContains(t, err, respelt)
 	require.NotContains(t, err.Error(), "has windows behind")
-
-	a.declared.Unjoined = []string{"orders"}
-	a.refuses(2, "has windows behind a repartition topic")
 }
 
-// The repartitioned side of a join has the keys of the other side. With a timestamp extractor, no input has its timestamps.
+// The repartitioned side of a join has the keys and may have the timestamps of the other side.
 func TestAJoinBehindARepartitionTopicOfAStoppedClassicApplication(t *testing.T) {
-	join := func(t *testing.T, eventTimes time.Duration) *scaled {
-		a := newStopped(t, 1)
-		a.reads("orders", by(page))
-		a.reads("payments", by(user))
-		a.repartitions("KSTREAM-KEY-SELECT-0000000002")
-		a.has("KSTREAM-JOINTHIS-0000000008-store", Window, shifted(windowsBy(user), eventTimes))
-		return a
-	}
-	t.Run("no input has the timestamps", func(t *testing.T) {
-		a := join(t, time.Second)
-		a.refuses(2, "has windows behind a repartition topic")
-		a.assigned = map[string]int32{"orders": 0, "app-KSTREAM-KEY-SELECT-0000000002" + repartition: 1, "payments": 2}
-		a.scales(2)
-	})
-	t.Run("the records of those times are gone", func(t *testing.T) {
-		a := join(t, -time.Second)
-		a.purge("payments", 0, 1)
-		require.Contains(t, strings.Join(a.scales(2).Warnings, "\n"), "Nothing shows whether the windows")
-	})
+	const store = "KSTREAM-JOINTHIS-0000000008-store"
+	a := newStopped(t, 1)
+	a.reads("orders", by(page))
+	a.reads("payments", by(user))
+	a.repartitions("KSTREAM-KEY-SELECT-0000000002")
+	a.has(store, Window, windowsBy(user))
+	a.feeds[store] = []string{"payments", "app-KSTREAM-KEY-SELECT-0000000002" + repartition}
+	a.refuses(2, "has windows behind a repartition topic")
+	a.feeds[store] = []string{"payments"}
+	a.scales(2)
 }
 
 func TestRefusedStoresGetOnlyTheirTrueReason(t *testing.T) {
@@ -257,6 +245,7 @@ func TestRefusedStoresGetOnlyTheirTrueReason(t *testing.T) {
 	a.topic("app-fixed"+repartition, 2, "delete")
 	a.topic("app-behind"+changelog, 2, "compact")
 	a.declared.Repartitions["fixed"] = KeyValue
+	a.feeds["KTABLE-FK-JOIN-SUBSCRIPTION-1"] = []string{"orders"}
 	s, err := a.command(nil).plan(2)
 	require.ErrorContains(t, err, "has a fixed size")
 	require.ErrorContains(t, err, "foreign-key join")
@@ -296,7 +285,7 @@ func TestAPlanHasAllRefusals(t *testing.T) {
 		require.EqualError(t, err, strings.Join(s.Report().Refusals, "\n"))
 		return s.Report()
 	}
-	flags := []string{"--assume-plain-topology", "--repartition=hourly=resize", "--store=hourly=window", "--accept-late-records", "--assume-earliest"}
+	flags := []string{"--repartition=hourly=resize", "--store=hourly=window", "--accept-late-records", "--assume-earliest"}
 	r := report()
 	require.ElementsMatch(t, flags, r.MissingFlags)
 	require.True(t, r.FlagsSuffice)
@@ -315,7 +304,6 @@ func TestATopicOfFixedSizeIsOfferedOnlyKeep(t *testing.T) {
 	a := newStopped(t, 1)
 	a.reads("orders", by(user))
 	a.topic("app-fixed"+repartition, 2, "delete")
-	a.refuses(2, "only while the application runs")
 	a.assigned = map[string]int32{"orders": 0, "app-fixed" + repartition: 1}
 	for range 2 {
 		s, err := a.command(nil).plan(2)

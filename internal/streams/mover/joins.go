@@ -146,16 +146,6 @@ func mergeJoins(topics []Topic) error {
 	return nil
 }
 
-// responsesFor returns a response topic that the tasks of a store may read, or nil.
-func (c *classifier) responsesFor(t *Topic) *Topic {
-	for i := range c.topics {
-		if r := &c.topics[i]; r.hasResponses() && r.mayShareTasks(t) {
-			return r
-		}
-	}
-	return nil
-}
-
 // refuseJoins has the refusals that depend on the version of Kafka Streams.
 func (s *Scaling) refuseJoins() error {
 	var all []error

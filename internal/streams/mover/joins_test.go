@@ -102,7 +102,8 @@ func TestAJoinNeedsConsent(t *testing.T) {
 	a.refuses(2, "may be a left join")
 	a.request.AcceptUnordered = true
 	a.has("hourly", Window, windowsBy(orderKey))
-	a.refuses(2, "its tasks may read app-"+responses)
+	a.feeds["hourly"] = []string{"orders", "app-" + responses}
+	a.refuses(2, "its records come through app-"+responses)
 	a.request.AcceptLate = true
 	a.scales(2)
 }

@@ -87,25 +87,24 @@ func (c *classifier) refuseProgram(t *Topic) error {
 // refuseRespeltOwners protects the joins of a store whose entries follow the producers' bytes. The application writes its own topics with
 // its serde, and purges them, so no sample would show the difference.
 func (c *classifier) refuseRespeltOwners(t *Topic) error {
-	for _, in := range c.inputsOf(t) {
-		read := c.readWith(in.From.Name)
-		for i := range c.topics {
-			switch r := &c.topics[i]; {
-			case !r.repartition || !r.mayShareTasks(t) || len(read) > 0 && !slices.Contains(read, r.Name):
-			case t.own.index.Respelt() != "":
-				return fmt.Errorf("the store %s has the keys of its input in other bytes, such as %s, and its tasks may read %s. %s",
-					t.stem, t.own.index.Respelt(), r.Name, missesOwners)
-			case c.joinsByOwnKeys(t, r):
-				return fmt.Errorf("the store %s has keys of the foreign-key join with %s, which its tasks may read, and none of its owners is one. %s",
-					t.stem, r.Name, missesOwners)
-			}
+	if len(c.inputsOf(t)) == 0 {
+		return nil
+	}
+	for i := range c.topics {
+		switch r := &c.topics[i]; {
+		case !r.repartition || !r.mayShareTasks(t) || !c.mayBeReadWith(t, r.Name):
+		case t.own.index.Respelt() != "":
+			return fmt.Errorf("the store %s has the keys of its input in other bytes, such as %s, and its tasks may read %s. %s",
+				t.stem, t.own.index.Respelt(), r.Name, missesOwners)
+		case c.joinsByOwnKeys(t, r):
+			return fmt.Errorf("the store %s has keys of the foreign-key join with %s, which its tasks may read, and none of its owners is one. %s",
+				t.stem, r.Name, missesOwners)
 		}
 	}
 	return nil
 }
 
-const missesOwners = "Records there have the application's bytes, and would miss the entries that --store-key places by those of the input. " +
-	"A classic application shows only while it runs which topics its tasks read"
+const missesOwners = "Records there have the application's bytes, and would miss the entries that --store-key places by those of the input"
 
 // joinsByOwnKeys reports whether the records of a repartition topic are those of a foreign-key join, and have the keys of a store, but not
 // its owners. The subscriptions show that, however the two differ.

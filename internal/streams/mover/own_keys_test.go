@@ -312,7 +312,6 @@ func TestAProgramDoesNotRespellAJoinedTable(t *testing.T) {
 		a.hasEnvelopes("names")
 		a.store("by-name"+repartition, 1, "delete", nil)
 		a.declared.Repartitions["by-name"] = KeyValue
-		a.refuses(2, says)
 		a.assigned = map[string]int32{"names": 0, "app-by-name" + repartition: 0}
 		a.refuses(2, says)
 		a.assigned["names"] = 1

@@ -12,7 +12,8 @@ import (
 // inputsOf returns the inputs that the tasks of a store may read.
 func (m *Move) inputsOf(t *Topic) []Input {
 	return slices.DeleteFunc(slices.Clone(m.Inputs), func(in Input) bool {
-		return !slices.Contains(sizesOf(in.From), t.before()) || t.subtopology != nil && !slices.Contains(t.subtopology.Sources, in.From.Name)
+		return !slices.Contains(sizesOf(in.From), t.before()) || !t.mayMeet(in.From.Name) ||
+			t.subtopology != nil && !slices.Contains(t.subtopology.Sources, in.From.Name)
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/fkjoin"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/storekey"
@@ -33,14 +34,14 @@ type Move struct {
 	Stores, Repartitions map[string]Kind
 	// StoreKeys has the programs of the stores with keys of their own, by the same names. Stores may only have [Program] for these.
 	StoreKeys map[string]storekey.Resolver
-	// Unjoined declares, with the classic protocol, that these inputs do not meet the stores that have their keys in other bytes.
+	// Unjoined declares, for a move with the classic protocol, that these inputs do not meet the stores that have their keys in other bytes.
 	Unjoined []string
 	// AcceptExpired copies a window store although Kafka may have deleted windows that are still open.
 	AcceptExpired bool
 	// AcceptMisplaced moves from a view that has grown although records will reach another task than the state of their key.
 	AcceptMisplaced bool
-	// AssumePlain declares, for a scaling in place, that the topology has no source by pattern, no input as a changelog and no versioned store.
-	AssumePlain bool
+	// Unversioned declares, for a scaling in place, that these stores are not versioned, although their changelogs delay compaction.
+	Unversioned []string
 	// AssumeEarliest declares, for a scaling in place, that a task without a valid offset begins at the log start.
 	AssumeEarliest bool
 	// AssumeNoStreamPartitioner declares that the application does not imitate the partitioner of its producers to find the task of a key.
@@ -49,7 +50,8 @@ type Move struct {
 	Record *scale.App
 
 	topology *topology.Topology // as the daemon has stored it; nil: the application uses the classic protocol
-	assigned map[string]int32   // see [groupinfo.Group.Subtopologies]
+	// described has Kafka's names of the topics. Only a scaling in place has one.
+	described *description.Description
 }
 
 // Input is a topic or view that the application has read, and its replacement. Both have a name and the same topic.
@@ -249,13 +251,16 @@ func (m *Move) own(ctx context.Context, admin *kadm.Client, details kadm.TopicDe
 		}
 		if m.topology == nil {
 			t.repartition = bySuffix || fkjoin.IsRepartitionTopic(t.Name)
-			t.ambiguous = len(m.Committed[t.Name]) == 0 && m.Record.Changelog(t.Name) == nil &&
+			t.ambiguous = !m.describes(&t) && len(m.Committed[t.Name]) == 0 && m.Record.Changelog(t.Name) == nil &&
 				slices.ContainsFunc(others, func(id string) bool { return internal(t.Name, id) })
 			own = m.declared(&t) != "" || !t.ambiguous || !t.repartition && m.StoreKeys[t.stem] != nil
 		}
 		if !own {
 			skipped = append(skipped, t.Name)
 			continue
+		}
+		if !t.repartition && m.describes(&t) {
+			t.meeting = m.described.Meeting(t.stem)
 		}
 		t.factor = 1
 		if in := m.Record.Input(t.Name); in != nil && !in.ReplacedWhole(t.id, t.before()) {

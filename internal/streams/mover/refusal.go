@@ -4,16 +4,24 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // A missingFlagError is a refusal that a flag of the command ends.
 type missingFlagError struct {
 	error
 	flag string // one argument, such as --store=counts=window
+	// reserved says that the flag accepts a wrong result, or vouches for what nothing can check. No command that is printed has it.
+	reserved bool
 }
 
 func missingFlag(flag, format string, args ...any) error {
-	return missingFlagError{fmt.Errorf(format, args...), flag}
+	return missingFlagError{fmt.Errorf(format, args...), flag, strings.HasPrefix(flag, "--accept-")}
+}
+
+// missingWord is missingFlag for a flag with which the operator vouches for the application's code.
+func missingWord(flag, format string, args ...any) error {
+	return missingFlagError{fmt.Errorf(format, args...), flag, true}
 }
 
 // refusals are the reasons against a scaling, each once.
@@ -30,15 +38,19 @@ func (r *refusals) add(errs ...error) {
 	}
 }
 
-// flags returns the flags that end refusals, and whether they end all.
-func (r *refusals) flags() (flags []string, suffice bool) {
-	flags, suffice = []string{}, true
+// flags returns the flags that end refusals.
+func (r *refusals) flags() proposal {
+	p := proposal{flags: []string{}, suffice: true}
 	for _, err := range *r {
 		missing, ok := errors.AsType[missingFlagError](err)
-		if ok && !slices.Contains(flags, missing.flag) {
-			flags = append(flags, missing.flag)
+		p.suffice = p.suffice && ok
+		if !ok || slices.Contains(p.flags, missing.flag) {
+			continue
 		}
-		suffice = suffice && ok
+		p.flags = append(p.flags, missing.flag)
+		if missing.reserved {
+			p.reserved = append(p.reserved, missing.flag)
+		}
 	}
-	return flags, suffice
+	return p
 }

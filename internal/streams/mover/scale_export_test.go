@@ -131,7 +131,7 @@ func TestOnlyAResetApplicationIsForgotten(t *testing.T) {
 
 func TestARemovedSourceIsNoObstacle(t *testing.T) {
 	a := newScaled(t, 1)
-	a.stored, a.declared.AssumePlain = nil, true
+	a.stored = nil
 	a.scales(2)
 	a.reads("sales", by(page))
 	retire := func() {

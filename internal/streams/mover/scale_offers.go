@@ -87,32 +87,33 @@ func spoken(flags []string) string {
 
 // A proposal has the flags that end refusals.
 type proposal struct {
-	flags   []string
-	suffice bool         // they end all
-	kept    parts.Layout // by these flags
+	flags    []string
+	reserved []string     // those of them that only the operator may add
+	suffice  bool         // they end all
+	kept     parts.Layout // by these flags
 }
 
-// acceptsNewLoss reports whether a flag accepts a loss to which the operator has not consented before.
-func (s *Scaling) acceptsNewLoss(flag string) bool {
-	consented := flag == "--accept-late-records" && s.App != nil && s.App.AcceptsLate
-	return strings.HasPrefix(flag, "--accept-") && !consented
+// needsNewConsent reports whether a flag is reserved for the operator, who has not given it before.
+func (s *Scaling) needsNewConsent(missing missingFlagError) bool {
+	consented := missing.flag == "--accept-late-records" && s.App != nil && s.App.AcceptsLate
+	return missing.reserved && !consented
 }
 
-// propose keeps a part where no other flag helps, and then where that flag would accept a loss, as long as another part is left to scale.
+// propose keeps a part where no other flag helps, and then where that flag is reserved, as long as another part is left to scale.
 func (s *Scaling) propose() (p proposal) {
 	all := slices.Clone(s.refusals)
 	var keeps []string
-	keepFor := func(applies func(flag string) bool) {
+	keepFor := func(applies func(missingFlagError) bool) {
 		for _, refusal := range all {
 			missing, _ := errors.AsType[missingFlagError](refusal)
 			needed, flags := s.keepsAgainst(refusal, p.kept)
 			kept := slices.Concat(p.kept, needed)
-			if rest := s.layout.Scaled(kept...); applies(missing.flag) && len(rest) > 0 && s.unproven(rest) == nil {
+			if rest := s.layout.Scaled(kept...); applies(missing) && len(rest) > 0 && s.unproven(rest) == nil {
 				p.kept, keeps = kept, append(keeps, flags...)
 			}
 		}
 	}
-	keepFor(func(flag string) bool { return flag == "" })
+	keepFor(func(missing missingFlagError) bool { return missing.flag == "" })
 	for before := -1; before < len(p.kept); { // a kept part may have windows, which then need their writers kept
 		before = len(p.kept)
 		for _, t := range s.stores() {
@@ -120,13 +121,13 @@ func (s *Scaling) propose() (p proposal) {
 				all.add(s.refuseLateWhileKept(t))
 			}
 		}
-		keepFor(s.acceptsNewLoss)
+		keepFor(s.needsNewConsent)
 	}
 	all = slices.DeleteFunc(all, func(refusal error) bool {
 		needed, _ := s.keepsAgainst(refusal, nil)
 		return len(needed) > 0 && len(needed.Scaled(p.kept...)) == 0
 	})
-	p.flags, p.suffice = all.flags()
-	p.flags = append(p.flags, keeps...)
-	return p
+	rest := all.flags()
+	rest.flags, rest.kept = append(rest.flags, keeps...), p.kept
+	return rest
 }

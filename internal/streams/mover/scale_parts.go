@@ -68,7 +68,7 @@ func (s *Scaling) chooseParts() error {
 	if s.move.topology != nil {
 		s.layout = parts.OfTopology(s.move.topology, s.wanted.TasksOf)
 	} else {
-		s.noteAssignment()
+		s.classic = parts.Classic{Record: s.wanted, Former: s.App, Assigned: s.move.readers()}
 		s.layout = s.classic.Layout()
 	}
 	s.layout.Choose(keep, release, s.App.Keeps)
@@ -77,14 +77,6 @@ func (s *Scaling) chooseParts() error {
 	s.topics = slices.DeleteFunc(s.topics, func(t Topic) bool { return s.layout.Keeps(t.Name) })
 	s.move.Inputs = slices.DeleteFunc(s.move.Inputs, func(in Input) bool { return s.layout.Keeps(in.From.Name) })
 	return s.refuseChoice(keep)
-}
-
-// noteAssignment keeps the last complete assignment of a classic group, which has none during the pause.
-func (s *Scaling) noteAssignment() {
-	s.classic.Record, s.classic.Former = s.wanted, s.App
-	if !slices.ContainsFunc(s.Inputs, func(name string) bool { return len(s.move.readWith(name)) == 0 }) {
-		s.classic.Assigned = s.move.assigned
-	}
 }
 
 // declaredParts returns the topics that a flag keeps, and those that one divides.
@@ -150,7 +142,7 @@ func (s *Scaling) unproven(scaled parts.Layout) error {
 // protocolHint returns a further sentence for a refusal if the streams protocol would separate more sub-topologies; otherwise "".
 func (s *Scaling) protocolHint() string {
 	unites := func(p *parts.Part) bool {
-		return len(p.IDs) > 1 || len(p.IDs) == 0 && len(p.Inputs) > 1 || len(p.Upstream) > 1
+		return len(p.IDs) > 1
 	}
 	if s.move.topology != nil || !slices.ContainsFunc(s.layout, unites) {
 		return ""

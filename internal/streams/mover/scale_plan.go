@@ -1,14 +1,17 @@
 package mover
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/evidence"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
@@ -21,12 +24,17 @@ import (
 // Request asks for a scaling in place.
 type Request struct {
 	Factor int32 // tasks for each real partition
-	// Declared has the operator's declarations: Stores, StoreKeys, Repartitions, Unjoined, AcceptExpired, and those that begin with Assume.
+	// Declared has the operator's declarations: Stores, StoreKeys, Repartitions, Unversioned, AcceptExpired, and those that begin with Assume.
 	Declared         Move
 	ClientIDs        []string      // prefixes, besides those of the record
 	RemovedClientIDs []string      // prefixes that the record is to lose
 	WarmUpTimeout    time.Duration // 0: no warm-ups
 	Observer         Observer
+	// Description is that of the operator's file; may be nil.
+	Description *description.Description
+	// AcceptOld goes on with a Kafka Streams below [scale.OldestVersion].
+	AcceptOld bool
+	Vouched   Vouched
 	// Inputs has [Keep] for the source topics whose sub-topologies keep their tasks, and [KeyValue] for those that no longer do.
 	Inputs map[string]Kind
 	// TombstoneRetention is the least delete.retention.ms of the changelogs; 0: that of the last run, or else
@@ -53,12 +61,16 @@ type Scaling struct {
 	request Request
 	token   string // marks the records of this run
 
-	move       Move
-	topics     []Topic    // the changelogs, and before the cutover the repartition topics
-	wanted     *scale.App // the record, but for phase and sequence
-	classifier *classifier
-	refusals   refusals // of the plan
-	instances  int      // that ran at that time
+	move        Move
+	topics      []Topic    // the changelogs, and before the cutover the repartition topics
+	wanted      *scale.App // the record, but for phase and sequence
+	classifier  *classifier
+	refusals    refusals                 // of the plan
+	instances   int                      // that ran at that time
+	unversioned bool                     // no daemon has seen which Kafka Streams a classic application has
+	checked     bool                     // the plan has compared the description with the group, whose members may since have stopped, or be about to join again
+	members     []string                 // their client ids
+	sent        *description.Description // the last that the daemon had; may be nil
 
 	layout      parts.Layout // nil from the cutover on
 	classic     parts.Classic
@@ -114,19 +126,21 @@ func (s *Scaling) plan(ctx context.Context) error {
 	if !s.Begins() {
 		return s.resume(ctx)
 	}
-	if err := s.discover(ctx); err != nil {
+	if err := inOrder(ctx, s.awaitDescription, s.discover); err != nil {
 		return err
 	}
+	s.checked = true
 	s.unread = s.keptBesides(s.wanted)
 	check := s.change(scale.Copying)
 	check.App = *check.Keeping(s.staysAnyway) // the daemons would only repeat those refusals
 	check.Check = true
+	s.refusals.add(s.refuseClientIDs(&check.App))
 	err := s.checkChange(ctx, check)
 	if err != nil && !errors.Is(err, scale.ErrRefused) {
 		return err
 	}
 	denied := errors.Join(s.refuseHidden(ctx), s.refuseRights(), s.configure(ctx))
-	s.refusals.add(err, s.refuseUndeclared(), denied)
+	s.refusals.add(err, denied, s.refuseOldVersion(ctx))
 	if denied == nil {
 		s.classifier = s.move.classifier(s.client, s.topics)
 		s.refusals.add(s.examine(ctx), s.validate(ctx), s.checkStarts(ctx), s.planBackup(ctx), s.refuseOldDisks(ctx))
@@ -149,14 +163,36 @@ func (s *Scaling) checkChange(ctx context.Context, check *scale.Change) error {
 func (s *Scaling) readTopology(ctx context.Context) error {
 	err := retry(ctx, func() error {
 		g, err := s.daemon.Describe(ctx, s.name)
-		s.move.topology, s.move.assigned = g.Topology, g.Subtopologies
+		s.move.topology, s.members = g.Topology, g.ClientIDs
 		s.instances = max(g.Instances, min(g.Members, 1)) // a classic group shows no subscriptions during a rebalance
+		s.sent = cmp.Or(g.Description, s.sent)            // the daemon lacks it for a moment after a join or an election
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("cannot describe its group, which needs DESCRIBE on all its topics: %w", err)
 	}
 	return nil
+}
+
+// refuseClientIDs proposes a prefix for each member outside the scope, and adds it to the record that the daemons are to check.
+func (s *Scaling) refuseClientIDs(check *scale.App) error {
+	var all []error
+	for _, id := range slices.Sorted(slices.Values(s.members)) {
+		if prefix := prefixOf(id); prefix != "" && !check.InScope(id) {
+			check.ClientIDs = slices.Sorted(slices.Values(append(check.ClientIDs, prefix)))
+			all = append(all, missingFlag("--client-id="+prefix, "the client id %q is outside the scope of the application. "+
+				"Add --client-id %s, or a shorter prefix that covers the client.id of later instances too", id, prefix))
+		}
+	}
+	return errors.Join(all...)
+}
+
+var finalUUID = regexp.MustCompile(`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// prefixOf returns the longest prefix that covers a client, also after its restart; "" if there is none.
+func prefixOf(clientID string) string {
+	_, base := scale.RoleOf(clientID)
+	return finalUUID.ReplaceAllString(base, "")
 }
 
 func (s *Scaling) clientIDs() []string {
@@ -204,15 +240,20 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	var skipped []string
+	if err := s.useDescription(); err != nil {
+		return err
+	}
 	err = retry(ctx, func() error {
-		s.topics, skipped, err = m.own(ctx, s.admin, s.details)
+		s.topics, _, err = m.own(ctx, s.admin, s.details)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	names := s.inputNames()
+	if err := s.refuseOtherInputs(names); err != nil {
+		return err
+	}
 	if err := s.refuseInputs(ctx, names); err != nil {
 		return err
 	}
@@ -233,7 +274,7 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	if err := s.chooseParts(); err != nil {
 		return errors.Join(stray, err)
 	}
-	s.refusals.add(stray, s.offerKeeps(s.refuseTopology()), s.refuseAmbiguous(skipped, names))
+	s.refusals.add(stray, s.refuseUndescribed(), s.offerKeeps(errors.Join(s.refuseTopology(), s.refuseUnknown())))
 	s.sizeTopics()
 	return nil
 }
@@ -252,6 +293,11 @@ func (s *Scaling) inputNames() []string {
 	for i := range s.topics {
 		if s.topics[i].repartition {
 			names = append(names, s.topics[i].Name)
+		}
+	}
+	for _, name := range s.move.described.Inputs() {
+		if in := s.App.Input(name); s.Members == 0 && (!s.App.Scaled() || in != nil && !in.Retired) {
+			names = append(names, name)
 		}
 	}
 	if s.wanted != nil {

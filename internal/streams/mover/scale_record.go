@@ -25,6 +25,7 @@ import (
 type daemon interface {
 	Status(ctx context.Context, app string) (scale.Status, error)
 	Offsets(ctx context.Context, app, input string) ([]scale.Offset, error)
+	Versions(ctx context.Context, app string) ([]scale.Sighting, error)
 	Change(ctx context.Context, change *scale.Change) error
 	Describe(ctx context.Context, app string) (groupinfo.Group, error)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -31,14 +30,6 @@ func (s *Scaling) refuseFactor() error {
 		return fmt.Errorf("the factor %d is no multiple of %d, to which an earlier attempt has grown the changelogs", factor, record.Target)
 	}
 	return nil
-}
-
-func (s *Scaling) refuseUndeclared() error {
-	if s.move.topology != nil || s.move.AssumePlain {
-		return nil
-	}
-	return missingFlag("--assume-plain-topology", "with the classic protocol the daemon cannot see the topology. Add --assume-plain-topology if it has no source by pattern, "+
-		"and outside its kept parts no versioned store and no input that serves as a changelog (topology.optimization)")
 }
 
 // refuseInputs demands real topics, with the partitions that they had at the last scaling.
@@ -105,24 +96,6 @@ func errFixedSize(topic string) error {
 	return fmt.Errorf("the repartition topic %s has a fixed size (withNumberOfPartitions), so the application would not start again", topic)
 }
 
-// refuseAmbiguous demands a declaration for each topic that may be another application's. Either guess could stop one of the two.
-func (s *Scaling) refuseAmbiguous(skipped, inputs []string) error {
-	if s.move.topology != nil {
-		return nil
-	}
-	var refusals []error
-	for _, name := range skipped {
-		rest := strings.TrimPrefix(name, s.name+"-")
-		if stem, ok := strings.CutSuffix(rest, changelog); ok {
-			refusals = append(refusals, fmt.Errorf("%s may belong to another application whose id has the same prefix. If so, add --store %s=keep; "+
-				"otherwise name its kind there", name, stem))
-		} else if slices.Contains(inputs, name) {
-			refusals = append(refusals, needsFlag(&Topic{stem: strings.TrimSuffix(rest, repartition), repartition: true}, hiddenSize))
-		}
-	}
-	return errors.Join(refusals...)
-}
-
 // refuseSize demands that each task of a store has one partition of each of its inputs, and that the changelog can grow to its size.
 func (s *Scaling) refuseSize(t *Topic) error {
 	factor := s.move.factor()
@@ -167,8 +140,8 @@ func (m *Move) refuseInPlace(t *Topic) error {
 		return fmt.Errorf("the store %s was divided as a %s store before", t.stem, t.scaledAs)
 	case lag >= additionalRetention: // Kafka Streams adds a day to the store's history
 		return fmt.Errorf("the store %s is versioned, by its %s: a tombstone would be a version of its entry", t.stem, compactionLagConfig)
-	case lag > 0 && !m.AssumePlain:
-		return missingFlag("--assume-plain-topology", "the store %s may be versioned, by its %s. Add --assume-plain-topology if it is not", t.stem, compactionLagConfig)
+	case lag > 0 && !slices.Contains(m.Unversioned, t.stem):
+		return missingWord("--assume-unversioned="+t.stem, "the store %s may be versioned, by its %s. Add --assume-unversioned %[1]s if it is not", t.stem, compactionLagConfig)
 	case t.settings.appendTime || t.settings.maxAge < time.Now().UnixMilli():
 		return fmt.Errorf("the entries of %s could not keep their timestamps: set message.timestamp.type=CreateTime on it, and no limit on their age "+
 			"(message.timestamp.before.max.ms)", t.Name)

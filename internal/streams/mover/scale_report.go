@@ -37,6 +37,8 @@ type Report struct {
 	Refusals     []string `json:"refusals"`
 	MissingFlags []string `json:"missing_flags"`
 	FlagsSuffice bool     `json:"-"`
+	// Reserved are those of the missing flags that accept a wrong result, or vouch for code. Only the operator may add them to a command.
+	Reserved []string `json:"-"`
 	// ProvenFlags declare the stores whose proof the application may purge before a later command.
 	ProvenFlags []string `json:"-"`
 }
@@ -107,6 +109,7 @@ func (s *Scaling) Report() Report {
 	}
 	proposed := s.propose()
 	r.MissingFlags, r.FlagsSuffice = proposed.flags, proposed.suffice
+	r.Reserved = proposed.reserved
 	r.Subtopologies = s.reportParts(proposed)
 	if s.move.topology != nil {
 		r.Protocol = "streams"
@@ -223,7 +226,6 @@ func reportInputs(record *scale.App, factor int32) (inputs []InputReport) {
 
 func (s *Scaling) warnings() []string {
 	warnings := []string{
-		"The command cannot see stores without a changelog, nor processors that read the entries of other keys. Both give wrong results after a scaling.",
 		"Each task has its own stream time, which only the records of its keys advance. Ticks that are sent to each partition no longer reach each task, " +
 			"so windows of quiet tasks stay open, and their final results and punctuations wait.",
 		"Records with different keys lose their order, even if the application gives them one key later.",
@@ -241,40 +243,13 @@ func (s *Scaling) warnings() []string {
 		warnings = append(warnings, "The producers have another partitioner than the Java client's default. In a later release, a StreamPartitioner that imitates theirs "+
 			"would silently miss the task of a key.")
 	}
-	warnings = slices.Concat(warnings, s.operatorWarnings(), s.doubts())
+	warnings = slices.Concat(warnings, s.operatorWarnings(), s.sinkWarnings(), s.versionWarnings())
 	if len(s.stores()) > 0 {
 		warnings = append(warnings, s.tombstoneWarning())
 	}
 	for _, t := range s.stores() {
 		if t.raisesRetention() || t.settings.retention > t.Retention {
 			warnings = append(warnings, fmt.Sprintf("%s gets a longer retention.ms for the restore. Set %d again when the application has caught up.", t.Name, t.Retention))
-		}
-	}
-	return warnings
-}
-
-// doubts returns the warnings about the parts of a topology that its topics do not reveal.
-func (s *Scaling) doubts() (warnings []string) {
-	c := s.classifier
-	if c == nil || slices.ContainsFunc(s.topics, func(t Topic) bool { return t.evidence == nil }) {
-		return nil
-	}
-	var single []string
-	for _, in := range s.move.Inputs {
-		sample := c.samples[in.From.Name]
-		if s.move.topology == nil && (in.From.Size() == 1 || sample != nil && len(sample.Misplaced) > 0) {
-			single = append(single, in.From.Name)
-		}
-	}
-	if left, right := c.disjoint(single); left != nil && slices.ContainsFunc(s.stores(), (*Topic).mayPartSpellings) {
-		warnings = append(warnings, fmt.Sprintf("Two inputs share no key: %s, and %s. If they are joined, equal keys must have the same bytes in both.", left.Show(), right.Show()))
-	}
-	for _, t := range s.stores() {
-		if !s.windowed(t) || len(c.repartitions(t)) == 0 || c.behindRepartition(t) != "" {
-			continue
-		}
-		if f := t.evidence.Fits[c.presumed(t)]; f.InInputs.Found == 0 || f.InInputs.Matched == 0 && c.hidesReaders(t) && !c.readsOnlyInputs(t, f) {
-			warnings = append(warnings, fmt.Sprintf("Nothing shows whether the windows of %s follow a repartition topic. If so, they drop records of a backlog as late.", t.stem))
 		}
 	}
 	return warnings

@@ -98,8 +98,8 @@ func TestACommandThatWakesUpIsFenced(t *testing.T) {
 
 func TestAPlanFromBeforeAnotherCommandIsMadeAgain(t *testing.T) {
 	a := newScaled(t, 2)
-	c := a.command(nil)
-	s, err := c.application().Plan(t.Context(), Request{Factor: 2, Declared: a.declared, Observer: c})
+	c, d := a.command(nil), a.description()
+	s, err := c.application().Plan(t.Context(), Request{Factor: 2, Declared: a.declared, Observer: c, Description: d, Vouched: Vouched{PerKey: ownProcessors(d)}})
 	require.NoError(t, err)
 	a.scales(2)
 	a.process(50)
@@ -265,7 +265,7 @@ func TestAnApplicationThatHasGivenUpItsStoresIsScaledAgain(t *testing.T) {
 }
 
 func TestScalingRefusals(t *testing.T) {
-	classic := func(a *scaled) { a.stored, a.declared.AssumePlain = nil, true }
+	classic := func(a *scaled) { a.stored = nil }
 	for says, prepare := range map[string]func(*scaled){
 		"counts-changelog cannot be divided by key": func(a *scaled) { a.write(counts, 1, written(20, none)) },
 		"the store of a foreign-key join": func(a *scaled) {
@@ -279,14 +279,17 @@ func TestScalingRefusals(t *testing.T) {
 		"app-odd-repartition has a fixed size": func(a *scaled) {
 			classic(a)
 			a.topic("app-odd"+repartition, 3, "delete")
+			a.group.Inputs = append(a.group.Inputs, "app-odd"+repartition)
 			a.declared.Repartitions = map[string]Kind{"odd": KeyValue}
 		},
 		"add --repartition counts=resize": func(a *scaled) { // it has no offsets, and the name of a store
 			classic(a)
 			a.topic("app-counts"+repartition, 2, "delete")
+			a.group.Inputs = append(a.group.Inputs, "app-counts"+repartition)
 		},
-		"orders serves as a changelog": func(a *scaled) { a.stored.Subtopologies[0].Changelogs[0].Name = "orders" },
-		"Add --assume-plain-topology":  func(a *scaled) { a.stored = nil },
+		"orders serves as a changelog":    func(a *scaled) { a.stored.Subtopologies[0].Changelogs[0].Name = "orders" },
+		"add --topology FILE":             func(a *scaled) { a.stored, a.undescribed = nil, true },
+		"Add --assume-unversioned counts": func(a *scaled) { a.set(counts, compactionLagConfig, "1000") },
 		"the store counts is versioned": func(a *scaled) {
 			a.stored.Subtopologies[0].Changelogs[0].Configs = []topology.Config{{Key: compactionLagConfig, Value: "86460000"}}
 		},
@@ -297,11 +300,6 @@ func TestScalingRefusals(t *testing.T) {
 		"its input names has 1 partitions": func(a *scaled) {
 			a.topic("names", 1, "delete")
 			a.storeTopology(reading("counts", "orders", "names"))
-		},
-		"add --store eu-counts=keep": func(a *scaled) {
-			classic(a)
-			a.topic("app-eu-counts"+changelog, 2, "compact")
-			a.commit("app-eu", "orders", 0, 1, metadata(0))
 		},
 		"add --store former=keep": func(a *scaled) {
 			classic(a)

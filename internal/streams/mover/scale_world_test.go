@@ -16,6 +16,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
@@ -26,13 +27,18 @@ const counts, hourly = "app-counts" + changelog, "app-hourly" + changelog
 // scaled is a running application with two stores, and its daemons, which have the real rules of the record.
 type scaled struct {
 	*world
-	partitions int32
-	declared   Move
-	request    Request                     // the other flags
-	state      map[string]map[string]keyed // the last record of each key, by changelog
-	assigned   map[string]int32            // the sub-topologies of a classic group
-	outdated   bool                        // a daemon is of v0.4.0
-	updates    int
+	partitions  int32
+	declared    Move
+	request     Request                     // the other flags
+	state       map[string]map[string]keyed // the last record of each key, by changelog
+	assigned    map[string]int32            // the sub-topologies of a classic group
+	feeds       map[string][]string         // the topics before a store; see [scaled.description]
+	undescribed bool                        // no description is made up
+	outdated    bool                        // a daemon is of v0.4.0
+	updates     int
+	sent        *description.Description // by a member
+	versions    []scale.Sighting
+	clientIDs   []string
 	// writesOrders says that the input has the producer of the changelogs.
 	writesOrders bool
 
@@ -53,7 +59,7 @@ func (w *world) running(partitions int32) *scaled {
 }
 
 func (w *world) runningEmpty(partitions int32) *scaled {
-	a := &scaled{world: w, partitions: partitions, state: map[string]map[string]keyed{counts: {}, hourly: {}}}
+	a := &scaled{world: w, partitions: partitions, feeds: map[string][]string{}, state: map[string]map[string]keyed{counts: {}, hourly: {}}}
 	a.group = scale.Group{Members: 1, Inputs: []string{"orders"}}
 	a.declared.AssumeEarliest = true // its tasks commit no offsets
 	a.declared.AssumeNoStreamPartitioner = w.byCRC != 0
@@ -234,6 +240,10 @@ func (c *command) application() Application {
 func (c *command) plan(factor int32) (*Scaling, error) {
 	q := c.request
 	q.Factor, q.Declared = factor, c.declared
+	if q.Description == nil && !c.undescribed {
+		q.Description = c.description()
+		q.Vouched.PerKey = append(q.Vouched.PerKey, ownProcessors(q.Description)...)
+	}
 	q.WarmUpTimeout, q.Observer = time.Hour, c
 	return c.application().Plan(c.ctx, q)
 }
@@ -265,7 +275,9 @@ func (c *command) Progress(activity string, _, _ int64) {
 }
 
 func (c *command) Status(context.Context, string) (scale.Status, error) {
-	return scale.Status{App: c.record(), Group: c.group, KnowsParts: !c.outdated, KnowsUndo: !c.outdated}, nil
+	group := c.group
+	group.Inputs = slices.Sorted(slices.Values(group.Inputs))
+	return scale.Status{App: c.record(), Group: group, KnowsParts: !c.outdated, KnowsUndo: !c.outdated}, nil
 }
 
 func (c *command) Offsets(_ context.Context, _, input string) ([]scale.Offset, error) {
@@ -275,8 +287,10 @@ func (c *command) Offsets(_ context.Context, _, input string) ([]scale.Offset, e
 	return c.offsets, nil
 }
 
+func (c *command) Versions(context.Context, string) ([]scale.Sighting, error) { return c.versions, nil }
+
 func (c *command) Describe(context.Context, string) (groupinfo.Group, error) {
-	return groupinfo.Group{Instances: c.group.Members, Topology: c.stored, Subtopologies: c.assigned}, nil
+	return groupinfo.Group{Instances: c.group.Members, Topology: c.stored, Description: c.sent, ClientIDs: c.clientIDs}, nil
 }
 
 func (c *command) Change(_ context.Context, change *scale.Change) error {

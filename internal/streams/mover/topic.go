@@ -42,6 +42,7 @@ type Topic struct {
 	repartition bool
 	ambiguous   bool                  // its name also fits another application
 	subtopology *topology.Subtopology // whose tasks have the store or read the topic; nil: not known
+	meeting     []string              // the topics whose keys must agree with those of a store; nil: not known
 	size        int32                 // of the copy if its records are divided by key; 0: the move does not concern the topic
 	pinning     layout.Pinning        // by which they are divided
 	leftOver    bool                  // an unfinished earlier copy exists

@@ -11,15 +11,15 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 )
 
-// A classic group leader derives the size of each internal topic, and dies if it finds another. It tells nobody how: an assignment shows
-// which inputs a sub-topology reads, but neither its stores, nor what it writes, nor whether a size is fixed. A derived size is always
+// A classic group leader derives the size of each internal topic, and dies if it finds another. It tells nobody how: a description shows
+// which inputs a sub-topology reads, but not whether a size is fixed. A derived size is always
 // that of some other topic, so topics of one size may depend on each other, and those of different sizes do not, but see [Classic.Unproven].
 
 // Classic is the knowledge of an application with the classic protocol.
 type Classic struct {
 	Record *scale.App // with all its topics, and their present tasks
 	Former *scale.App // the stored record; may be nil
-	// Assigned has the sub-topology that reads each input. It is empty unless the application runs with all its tasks.
+	// Assigned has the sub-topology that reads each input. It lacks those of an earlier release.
 	Assigned map[string]int32
 }
 
@@ -74,11 +74,6 @@ func (c Classic) Layout() (l Layout) {
 		if inputs := classes[c.classOf(log.Topic, internal)]; inputs != nil {
 			p := l.Of(inputs[0])
 			p.Changelogs = append(p.Changelogs, log.Topic)
-		}
-	}
-	for _, p := range l {
-		if slices.ContainsFunc(p.Inputs, c.isRepartition) {
-			p.Upstream = l
 		}
 	}
 	return l
@@ -139,7 +134,6 @@ func (c Classic) Unproven(l, scaled Layout) (err error) {
 }
 
 func (c Classic) unproven(p *Part, scaled Layout) error {
-	remembered := !slices.ContainsFunc(p.Inputs, func(name string) bool { return !c.Former.Keeps(name) })
 	// Behind a join with a repartition topic, a size is the larger of those before the join. The only input of its size is not derived.
 	overtakes := func(other *Part) bool {
 		return other.Tasks <= p.Tasks && other.Tasks*(c.Record.Target/c.Record.Factor) > p.Tasks
@@ -150,11 +144,7 @@ func (c Classic) unproven(p *Part, scaled Layout) error {
 		return !slices.ContainsFunc(read, func(name string) bool { return !c.isRepartition(name) })
 	}
 	names := strings.Join(p.Inputs, ", ")
-	switch {
-	case len(c.Assigned) == 0 && (!remembered || mayFollow):
-		return fmt.Errorf("the classic protocol shows only while the application runs whether the tasks of %s can be kept alone: "+
-			"repeat the command once it has all its tasks", names)
-	case mayFollow && slices.ContainsFunc(c.subtopologies(), joins) && slices.ContainsFunc(p.joins, lacksSource):
+	if mayFollow && slices.ContainsFunc(c.subtopologies(), joins) && slices.ContainsFunc(p.joins, lacksSource) {
 		return fmt.Errorf("the classic protocol does not show whether %s would grow with the larger side of a join, so the application might not start again. "+
 			"With group.protocol=streams they can be kept", names)
 	}

@@ -14,8 +14,6 @@ type Part struct {
 	Changelogs []string
 	Tasks      int32 // before the scaling
 	Kept       bool
-	// Upstream are the parts whose records may reach it through repartition topics.
-	Upstream Layout
 
 	joins [][]string
 }
@@ -46,7 +44,6 @@ type Layout []*Part
 
 // OfTopology returns a part for each sub-topology. tasks returns the present tasks of an input.
 func OfTopology(t *topology.Topology, tasks func(input string) int32) (l Layout) {
-	of := map[*topology.Subtopology]*Part{}
 	for i := range t.Subtopologies {
 		sub := &t.Subtopologies[i]
 		p := &Part{IDs: []string{sub.ID}, Inputs: slices.Sorted(slices.Values(sub.Inputs()))}
@@ -59,13 +56,7 @@ func OfTopology(t *topology.Topology, tasks func(input string) int32) (l Layout)
 		for _, c := range sub.Copartitions {
 			p.joins = append(p.joins, slices.Concat(sub.Joined(c)))
 		}
-		of[sub] = p
 		l = append(l, p)
-	}
-	for i, p := range l {
-		for _, writer := range t.Upstream(&t.Subtopologies[i]) {
-			p.Upstream = append(p.Upstream, of[writer])
-		}
 	}
 	return l
 }

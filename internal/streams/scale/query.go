@@ -7,6 +7,7 @@ const OffsetsConfig = Config + ".offsets."
 type Query struct {
 	Name      string `json:"name"`
 	OffsetsOf string `json:"offsets_of,omitempty"` // an input; the offsets of all would not fit into a message
+	Versions  bool   `json:"versions,omitempty"`
 }
 
 // Offset is the committed offset of a task in an input.

@@ -10,6 +10,9 @@ type Status struct {
 	// Offsets are those of [Query.OffsetsOf], by partition.
 	Offsets []Offset `json:"offsets,omitempty"`
 
+	// Versions are those that the daemons have seen, with [Query.Versions].
+	Versions []Sighting `json:"versions,omitempty"`
+
 	// KnowsParts is set from v0.5.0 on. An older daemon would accept a kept sub-topology or a divided foreign-key join, and silently
 	// serve neither.
 	KnowsParts bool `json:"knows_parts,omitempty"`

@@ -45,6 +45,9 @@ type startsResponse struct {
 // ScaleStatus implements gateway.ScaleAdmin.
 func (svc *Service) ScaleStatus(ctx context.Context, q scale.Query) (scale.Status, error) {
 	r, err := opScale.AtLeader(ctx, svc.cfg.Admin, request{&scaleRequest{Query: q}})
+	if err == nil && q.Versions {
+		r.Status.Versions = svc.versions(ctx, q.Name)
+	}
 	return r.Status, err
 }
 

@@ -36,6 +36,7 @@ type Node interface {
 type Gateway interface {
 	ResetHeld(app string)
 	TaskStarts(app, input string) scale.Starts
+	StreamsVersions(app string) []scale.Sighting
 }
 
 // Config configures a [Service].
@@ -64,6 +65,7 @@ func New(node Node, cfg Config) *Service {
 	opScale.Handle(cfg.Admin, svc.serveScale)
 	opSeal.Handle(cfg.Admin, svc.serveSeal)
 	opStarts.Handle(cfg.Admin, svc.serveStarts)
+	opVersions.Handle(cfg.Admin, svc.serveVersions)
 	return svc
 }
 

@@ -29,6 +29,7 @@ func (svc *Service) WatchWitnesses(ctx context.Context) {
 		}
 	}
 	var loggedAt time.Time
+	mentioned := map[string]bool{}
 	for await.Sleep(ctx, scaleWatchEvery) {
 		if len(*svc.fence.witnessed.Load()) == 0 && !svc.cfg.Directory.Table().Isolated() {
 			continue
@@ -37,11 +38,18 @@ func (svc *Service) WatchWitnesses(ctx context.Context) {
 		if !svc.ReadWitnesses(ctx) || !caughtUp || time.Since(loggedAt) < lostLogEvery {
 			continue
 		}
+		loggedAt = time.Now()
 		for _, w := range *svc.fence.witnessed.Load() {
-			loggedAt = time.Now()
-			svc.cfg.Logger.Error("the daemons have lost the scaling of an application, as after a restore of an older backup; it is stopped, "+
-				"because its state does not fit its tasks and offsets: see docs/guides/recovery.md",
-				zap.String("application", w.Name), zap.Int32("factor", w.Factor), zap.String("witness", fence.Witness(w.Name, w.Factor)))
+			fields := []zap.Field{zap.String("application", w.Name), zap.Int32("factor", w.Factor), zap.String("witness", fence.Witness(w.Name, w.Factor))}
+			switch {
+			case svc.node.Loop().Stores(w.Name):
+				svc.cfg.Logger.Error("the daemons have lost the scaling of an application, as after a restore of an older backup; it is stopped, "+
+					"because its state does not fit its tasks and offsets: see docs/guides/recovery.md", fields...)
+			case !mentioned[w.Name]:
+				mentioned[w.Name] = true
+				svc.cfg.Logger.Warn("another installation has scaled an application, or these daemons have lost the scaling of an application with its group; "+
+					"it gets no tasks here: see docs/guides/recovery.md", fields...)
+			}
 		}
 	}
 }

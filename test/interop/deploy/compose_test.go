@@ -127,9 +127,11 @@ func TestCompose(t *testing.T) {
 	require.NoError(t, err)
 	defer member.Close()
 	// Those about scaled applications need one. A stopped group without state is enough.
+	topology := filepath.Join(t.TempDir(), "topology.txt")
+	require.NoError(t, os.WriteFile(topology, []byte("Sub-topology: 0 Source: in (topics: [orders]) --> none"), 0o600))
 	for _, args := range []string{
 		"groups reset-offsets --group counter --topic orders --to-earliest --execute",
-		"streams scale counter --factor 2 --assume-plain-topology",
+		"streams scale counter --factor 2 --topology " + topology,
 	} {
 		out, err := exec.CommandContext(t.Context(), img.healthcheck[0], append(strings.Fields(args), "--bootstrap", own[names[0]][5])...).CombinedOutput()
 		require.NoError(t, err, "%s", out)

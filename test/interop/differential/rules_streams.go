@@ -6,7 +6,7 @@ var streamsRules = []rule{
 
 	// S1: being offered.
 	{"S1.1", "the feature streams.version", "asked through ApiVersions"},
-	{"S1.4", "StreamsGroupTopologyDescriptionUpdate", "the daemon does not offer it"},
+	{"S1.4", "StreamsGroupTopologyDescriptionUpdate", "the daemon serves it without a plug-in"},
 	{"S1.6", "what works, and what is refused", ""},
 
 	// S2 and S3: checks of a request.

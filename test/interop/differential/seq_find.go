@@ -103,35 +103,13 @@ func findSequences(add adder) {
 	}
 }
 
-// hiddenSequences are those of the APIs that Kafka serves and the daemon does not yet.
-func hiddenSequences(add adder) {
-	for _, key := range []int16{93} {
-		add(fmt.Sprintf("hidden/%s", apiName(key)), "1.2 S1.4", nil, func(s *Script) {
-			r := kmsg.NewPtrApiVersionsRequest()
-			r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = 3, "differential", "1.0"
-			listed := "hidden"
-			var newest int16
-			for _, k := range s.ask(r).(*kmsg.ApiVersionsResponse).ApiKeys {
-				if k.ApiKey == key {
-					listed, newest = "listed", k.MaxVersion
-				}
-			}
-			s.DivergesAs("D5", "ApiVersions", "listed", "hidden", listed)
-			req := kmsg.RequestForKey(key)
-			req.SetVersion(min(newest, req.MaxVersion()))
-			call := s.Conn("c").Send(req)
-			select {
-			case <-call.done:
-			case <-time.After(patience):
-			}
-			seen := "answered"
-			if call.closed {
-				seen = "closed"
-			}
-			s.DivergesAs("D5", "the request itself", "answered", "closed", seen)
-			s.alive()
-		})
-	}
+// descriptionSequences send the description of a topology for which nobody has asked. Kafka has no plug-in for it.
+func descriptionSequences(add adder) {
+	add("topology description", "1.2 S1.4", nil, func(s *Script) {
+		resp := s.ask(&kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: "undescribed", MemberID: "m"})
+		s.DivergesAs("D5", "the error code", "35", "0", fmt.Sprint(resp.(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse).ErrorCode))
+		s.alive()
+	})
 }
 
 // closeSequences end with a closed connection: versions and keys that are not served, broken bodies.

@@ -33,7 +33,7 @@ func Suite() []Sequence {
 	for _, part := range []func(adder){
 		joinSequences, rejoinSequences, staticSequences, syncSequences, heartbeatSequences, leaveSequences,
 		commitSequences, fetchSequences, offsetDeleteSequences, adminSequences, findSequences, closeSequences,
-		hiddenSequences,
+		descriptionSequences,
 		sizeSequences,
 	} {
 		part(add(Sequence{Profile: Plain}))

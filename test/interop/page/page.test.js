@@ -330,7 +330,9 @@ describe("the page", () => {
 
   test("shows the factor of a scaled application", async () => {
     await runClient("commit", "orders", "0", "counter");
-    await run("coordinatord", "streams", "scale", "counter", "--factor", "4", "--assume-plain-topology", "--bootstrap", target.bootstrap);
+    const topology = join(scratch, "topology.txt");
+    writeFileSync(topology, "Sub-topology: 0 Source: in (topics: [orders]) --> none");
+    await run("coordinatord", "streams", "scale", "counter", "--factor", "4", "--topology", topology, "--bootstrap", target.bootstrap);
     await link("Groups").click();
     await sees("tr", /counter.*factor 4/);
     await openGroup("counter");

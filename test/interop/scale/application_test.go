@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
 
 // steady is a setting for applications whose rebalances are counted. A transaction that times out on a busy machine would cause one.
@@ -22,9 +24,10 @@ type application struct {
 	*row
 	id        string
 	client    client
-	settings  []string          // of the instances that start from now on; the last of a name holds
-	flags     []string          // of streams scale
-	instances map[int]*instance // those that should be running, by number
+	settings  []string            // of the instances that start from now on; the last of a name holds
+	flags     []string            // of streams scale
+	instances map[int]*instance   // those that should be running, by number
+	described testbed.Description // by the newest instance
 	output    *output
 	judge     *judge
 }
@@ -38,11 +41,13 @@ func (r *row) application(name string, c client, settings ...string) *applicatio
 		// A busy broker refuses a transaction's first batch, and the producer takes very long to sort out those behind it.
 		"producer.max.in.flight.requests.per.connection=1", "producer.batch.size=131072",
 	}
+	a.described = testbed.NewDescription(r.T)
+	a.settings = append(a.settings, a.described.Setting())
 	if c == streamsProtocol {
 		a.settings = append(a.settings, "group.protocol=streams")
 	} else {
 		a.settings = append(a.settings, "consumer.session.timeout.ms=10000", "consumer.heartbeat.interval.ms=500", fmt.Sprint("num.standby.replicas=", r.topology.standbys))
-		a.flags = []string{"--assume-plain-topology", "--repartition=accounts=resize"}
+		a.flags = []string{"--repartition=accounts=resize"}
 	}
 	if r.user != "" {
 		a.settings = append(a.settings, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",

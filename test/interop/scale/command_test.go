@@ -7,7 +7,11 @@ import (
 )
 
 func (a *application) scaleArgs(factor int, flags ...string) []string {
-	return slices.Concat([]string{"streams", "scale", a.id, "--factor", fmt.Sprint(factor)}, a.flags, flags)
+	args := []string{"streams", "scale", a.id, "--factor", fmt.Sprint(factor)}
+	if stopped := a.instances != nil && len(a.instances) == 0; a.client != streamsProtocol || stopped { // a daemon that restarts forgets what was sent
+		args = append(args, a.described.Flag())
+	}
+	return slices.Concat(args, a.flags, flags)
 }
 
 // scaleArgsWithout returns the arguments for the factor 2, but for one flag.

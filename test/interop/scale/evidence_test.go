@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -76,13 +77,14 @@ func lateWindows(a *ordinary, repartition string) {
 
 // followsDryRun runs the command that a dry run without any declaration prints.
 func (a *ordinary) followsDryRun() {
-	out, err := a.Try("streams", "scale", a.id, "--factor=4", "--dry-run")
+	out, err := a.Try(a.scaleArgs(4, "--dry-run")...)
 	require.Error(a.T, err)
 	a.note("%s", out)
 	require.Contains(a.T, out, "Stores for each instance: 4, without standbys (running instances: 1)")
-	_, rest, found := strings.Cut(out, "run:\n  coordinatord ")
-	require.True(a.T, found)
-	line, _, _ := strings.Cut(rest, "\n")
+	line := printedCommand(a.T, out)
+	if a.client == classic { // nothing can be kept, so the operator consents
+		line += " " + regexp.MustCompile(`--accept-(late-records|unordered)`).FindString(out)
+	}
 	words, err := exec.CommandContext(a.T.Context(), "sh", "-c", `printf '%s\n' `+line).Output() // the line has a shell's quotes
 	require.NoError(a.T, err)
 	a.Must(strings.Split(strings.TrimSpace(string(words)), "\n")...)

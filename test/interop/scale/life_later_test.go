@@ -52,7 +52,7 @@ func (l *life) beginsWithOnePartition() {
 	l.write(1)
 	l.start("count")
 	l.gives("count", 1, 1)
-	out := l.Must("streams", "scale", l.id, "--factor=2", "--assume-plain-topology", "--assume-earliest", "--dry-run")
+	out := l.Must("streams", "scale", l.id, "--factor=2", l.described.Flag(), "--assume-earliest", "--dry-run")
 	require.Contains(l.T, out, "--accept-late-records")
 	l.scaleTo(2)
 	l.hasTasks(2)

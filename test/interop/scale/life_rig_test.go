@@ -20,7 +20,7 @@ import (
 type releaseHost struct{ jvm.Instance }
 
 func startReleaseHost(t *testing.T) *releaseHost {
-	program := jvm.Compile(t, "test/interop/scale/testdata/Releases.java").With(jvm.LogAsInTestdata, "-Xmx768m")
+	program := jvm.Compile(t, "test/interop/scale/testdata/Releases.java", "test/interop/drivers/java/Streams.java").With(jvm.LogAsInTestdata, "-Xmx768m")
 	return &releaseHost{program.Run(t, jvm.Options{Disk: filepath.Join(testbed.LogDir(t), "releases"), Patience: *patience})}
 }
 
@@ -30,13 +30,14 @@ const lifeKeys = 40
 // A life is an exactly-once application through its releases. Each of its parts gives one result for each record.
 type life struct {
 	*row
-	host     jvm.Instance
-	id       string
-	client   client
-	settings []string
-	running  []string // instances, the oldest first
-	results  string   // the topic
-	rounds   int
+	host      jvm.Instance
+	id        string
+	client    client
+	settings  []string
+	running   []string // instances, the oldest first
+	results   string   // the topic
+	rounds    int
+	described testbed.Description // of the newest instance
 }
 
 func (h *releaseHost) life(t *testing.T, c client) *life {
@@ -46,7 +47,7 @@ func (h *releaseHost) life(t *testing.T, c client) *life {
 
 // beside returns another application on the same input.
 func (l *life) beside(id string) *life {
-	other := &life{row: l.row, host: l.host, client: l.client, id: id}
+	other := &life{row: l.row, host: l.host, client: l.client, id: id, described: testbed.NewDescription(l.T)}
 	other.newResults()
 	l.T.Cleanup(func() { other.stop(len(other.running)) })
 	return other
@@ -64,7 +65,7 @@ func (l *life) start(parts string) {
 		"start", name, "parts=" + parts, "application.id=" + l.id, "bootstrap.servers=" + l.Daemons.Bootstrap(), "topic=" + l.Topic,
 		"results=" + l.results, "state.dir=" + filepath.Join(l.dir, name), "group.protocol=" + string(l.client), steady,
 		"processing.guarantee=exactly_once_v2", "commit.interval.ms=500", "repartition.purge.interval.ms=1000", "statestore.cache.max.bytes=0",
-		"producer.max.in.flight.requests.per.connection=1",
+		"producer.max.in.flight.requests.per.connection=1", l.described.Setting(),
 	}
 	if l.client == classic {
 		args = append(args, "consumer.session.timeout.ms=10000", "consumer.heartbeat.interval.ms=500")
@@ -115,7 +116,10 @@ func (l *life) resetAt(bootstrap string) {
 
 func (l *life) scaleTo(factor int, flags ...string) {
 	l.T.Helper()
-	l.Must(append([]string{"streams", "scale", l.id, "--factor", fmt.Sprint(factor), "--assume-plain-topology", "--assume-earliest"}, flags...)...)
+	topics, err := l.Admin().ListTopics(l.T.Context())
+	require.NoError(l.T, err)
+	removed := "--assume-removed=" + strings.Join(topics.Names(), ",") // the description is that of the present release
+	l.Must(append([]string{"streams", "scale", l.id, "--factor", fmt.Sprint(factor), l.described.Flag(), removed, "--assume-earliest"}, flags...)...)
 }
 
 func (l *life) write(rounds int) {

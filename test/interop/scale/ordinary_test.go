@@ -23,7 +23,7 @@ type ordinaryHost struct {
 
 func newOrdinaryHost(t *testing.T) *ordinaryHost {
 	r := newIdleRow(t, &topology{stores: []string{"state"}}, testbed.Options{})
-	program := jvm.Compile(t, "test/interop/scale/testdata/Ordinary.java").With(jvm.LogAsInTestdata)
+	program := jvm.Compile(t, "test/interop/scale/testdata/Ordinary.java", "test/interop/drivers/java/Streams.java").With(jvm.LogAsInTestdata)
 	return &ordinaryHost{r, program.Run(t, jvm.Options{Disk: filepath.Join(r.dir, "applications"), Patience: *patience})}
 }
 
@@ -47,9 +47,10 @@ func (h *ordinaryHost) application(t *testing.T, c client, kind string, partitio
 		"bootstrap.servers=" + r.Daemons.Bootstrap(), "topic=" + r.Topic, "group.protocol=" + string(c),
 		"commit.interval.ms=300", "repartition.purge.interval.ms=300",
 	}
+	a.described = testbed.NewDescription(t)
+	a.settings = append(a.settings, a.described.Setting())
 	if c == classic {
 		a.settings = append(a.settings, "consumer.session.timeout.ms=10000", "consumer.heartbeat.interval.ms=500")
-		a.flags = []string{"--assume-plain-topology"}
 	}
 	return &ordinary{a, h.process.For(t), kind}
 }

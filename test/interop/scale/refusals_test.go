@@ -3,6 +3,7 @@ package scale
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -86,7 +87,7 @@ func TestRefusedApplications(t *testing.T) {
 		{"fixed repartition", "extra=fixed-repartition", []client{classic}, `repartition topic .*fixed.*group.protocol=streams`},
 		{"versioned store", "extra=versioned", []client{streamsProtocol}, `versioned.*--store versions=keep`},
 		{"versioned store", "extra=versioned", []client{classic}, `versioned.*group.protocol=streams`},
-		{"input as changelog", "extra=table topology.optimization=all", []client{streamsProtocol}, `changelog`},
+		{"input as changelog", "extra=table topology.optimization=all", protocols, `changelog`},
 		{"client id", "client.id=till", protocols, `client.id`},
 		{"old assignor", "upgrade.from=1.1", []client{classic39}, `version`},
 		{"at Kafka", "bootstrap.servers=" + shared.Kafka.Bootstrap(), protocols, `Kafka`},
@@ -107,8 +108,8 @@ func TestRefusedCircumstances(t *testing.T) {
 	forEach(t, protocols, func(t *testing.T, c client) {
 		a := newRow(t, count, testbed.Options{Daemons: 3}).application("count", c, steady).run(1)
 		a.changesNothing(func() { require.Contains(t, a.Must(a.scaleArgs(2, "--dry-run")...), "counts") })
-		if c == classic { // the daemons see neither patterns nor optimized tables
-			for _, flag := range []string{"--assume-plain-topology", "--repartition"} {
+		if c == classic {
+			for _, flag := range []string{"--topology", "--repartition"} {
 				a.refuses(flag, a.scaleArgsWithout(flag)...)
 			}
 		}
@@ -117,7 +118,9 @@ func TestRefusedCircumstances(t *testing.T) {
 		consumer := testbed.NewClient(t, a.Daemons.Bootstrap(), kgo.ClientID("till-StreamThread-1-consumer"), kgo.ConsumerGroup(other), kgo.ConsumeTopics(a.Topic))
 		require.NoError(t, consumer.PollFetches(t.Context()).Err())
 		a.refuses(other, a.scaleArgs(2, "--client-id=till")...)
-		a.refuses("Kafka Streams", "streams", "scale", other, "--factor=2", "--assume-plain-topology", "--client-id=till")
+		alike := testbed.NewDescription(t)
+		require.NoError(t, os.WriteFile(string(alike), []byte("Sub-topology: 0 Source: in (topics: ["+a.Topic+"]) --> none"), 0o600))
+		a.refuses("Kafka Streams", "streams", "scale", other, "--factor=2", alike.Flag(), "--client-id=till")
 		consumer.Close()
 
 		leader, err := a.Daemons.Leader(t.Context())

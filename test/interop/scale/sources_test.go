@@ -1,6 +1,8 @@
 package scale
 
 import (
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -10,13 +12,16 @@ import (
 	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
 
-// A classic member subscribes to the topics that match, so only the missing declaration refuses a pattern. A false one must not give wrong
+// A classic member subscribes to the topics that match, so only the description shows a pattern. A false one must not give wrong
 // results, even when a new topic matches. A streams group cannot have a pattern, as in Kafka.
 func TestSourceByPattern(t *testing.T) {
 	t.Parallel()
 	r := newRow(t, count, testbed.Options{})
 	a := r.application("count", classic, "pattern="+r.Topic+"(-late)?", "main.consumer.metadata.max.age.ms=3000", steady).run(1)
-	a.refuses("source by pattern", a.scaleArgsWithout("--assume-plain-topology")...)
+	a.refuses("source by pattern", a.scaleArgs(2)...)
+	text, err := os.ReadFile(string(a.described))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(string(a.described), []byte(strings.Replace(string(text), r.Topic+"(-late)?", "["+r.Topic+"]", 1)), 0o600))
 	a.grows(2)
 	a.catchesUp()
 	r.CreateTopic(r.Topic+"-late", testbed.Topic{Partitions: partitions})

@@ -33,10 +33,11 @@ func TestStoreKeyExample(t *testing.T) {
 	instance := start()
 	round(1, 1)
 
+	a.refuses("add --per-key count", a.scaleArgs(2)...)
 	a.refuses("add --store-key visits=PROGRAM", a.scaleArgs(2)...)
 	a.refuses(`has ended \(exit status 1\)`, a.scaleArgs(2, "--store-key=visits=false")...)
 	a.refuses("not base64", a.scaleArgs(2, "--store-key=visits=cat")...)
-	a.flags = []string{storeKey, "--assume-earliest"}
+	a.flags = []string{storeKey, "--per-key=count", "--assume-earliest"}
 	a.scale(2)
 	round(2, 2)
 

@@ -217,7 +217,7 @@ func TestRollbackOfAScaledApplicationNeverRuns(t *testing.T) {
 		r := newRollback(t, "scaled", protocol, "copy", false)
 		args := []string{"streams", "scale", r.name, "--factor", "2"}
 		if protocol == "classic" {
-			args = append(args, "--assume-plain-topology")
+			args = append(args, "--topology="+r.old.SaveTopology())
 		}
 		r.Must(args...)
 		r.startAtKafka()

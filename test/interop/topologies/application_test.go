@@ -30,7 +30,7 @@ type host struct {
 
 func startHost(t *testing.T) host {
 	program := jvm.Compile(t, testdata+"Host.java", testdata+"Composer.java", testdata+"Keys.java",
-		testdata+"Examples.java", testdata+"Joins.java", testdata+"Spans.java", testdata+"StoreKeys.java")
+		testdata+"Examples.java", testdata+"Joins.java", testdata+"Spans.java", testdata+"StoreKeys.java", "test/interop/drivers/java/Streams.java")
 	o := jvm.Options{Disk: t.TempDir(), Log: filepath.Join(testbed.LogDir(t), "applications.log"), Patience: *patience}
 	port := program.With("-Xms512m", "-Xmx1g", jvm.LogAsInTestdata).Run(t, o).Ask("port")
 	return host{"http://127.0.0.1:" + port, program}

@@ -83,7 +83,7 @@ type exampleRun struct {
 }
 
 func (r *exampleRun) play(killed scale.Phase) {
-	r.truths = append([]string{"--assume-plain-topology", "--assume-earliest", "--assume-no-stream-partitioner"}, r.truths...)
+	r.truths = append([]string{"--assume-earliest", "--assume-no-stream-partitioner"}, r.truths...)
 	for _, store := range r.ownKeys {
 		r.truths = append(r.truths, "--store-key="+store+"="+r.host.storeKeys(store))
 	}

@@ -104,7 +104,7 @@ func TestForeignKeyJoinsLater(t *testing.T) {
 
 // prepare completes the flags, and creates the inputs.
 func (r *joinRun) prepare() {
-	r.flags = append(r.flags, "--assume-plain-topology", "--assume-earliest", "--assume-no-stream-partitioner")
+	r.flags = append(r.flags, "--assume-earliest", "--assume-no-stream-partitioner")
 	if !r.orders.whole { // the results have the timestamps of both tables
 		r.flags = append(r.flags, "--store=buyers=key-value")
 	}

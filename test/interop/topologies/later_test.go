@@ -25,7 +25,7 @@ func TestForeignKeyJoinsOfALaterRelease(t *testing.T) {
 			r.prepare()
 			r.restartWithBacklog(7)
 			r.Until("both have caught up", func() error { return errors.Join(r.subject.drained(), r.reference.drained()) })
-			require.Empty(t, r.streamsScale(r.subject.id, 2, "--assume-plain-topology", "--assume-earliest"))
+			require.Empty(t, r.streamsScale(r.subject.id, 2, "--assume-earliest"))
 
 			r.unjoined = false
 			r.expectTasks(2)

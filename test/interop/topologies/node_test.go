@@ -36,6 +36,11 @@ func (n node) isSource() bool { return n.is("stream", "table", "versionedTable",
 
 func (n node) isForeignKeyJoin() bool { return n.is("foreignKeyJoin", "leftForeignKeyJoin") }
 
+// hidesItsKind reports whether the node has a processor of its own, or one with a given name.
+func (n node) hidesItsKind() bool {
+	return n.is("process", "compositeKeys", "joinVersioned") || n.Named && n.is("suppress", "suppressSessions", "suppressTable", "leftForeignKeyJoin")
+}
+
 func (n node) hasFixedSize() bool { return n.is("fixedRepartition") }
 
 func has(release []node, ops ...string) bool {

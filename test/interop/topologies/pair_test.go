@@ -56,6 +56,8 @@ type pair struct {
 	compared int       // the number of rounds whose results were equal
 
 	subject, reference *application
+	described          testbed.Description // of the subject
+	asked              bool                // the operator vouches only for the names that a refusal asks about
 	factor             int
 	tasks              tasks // that the subject must have
 }
@@ -72,9 +74,26 @@ func newPair(t *testing.T, h host, name string, s setup, work workload) *pair {
 	r.producer = r.Producer(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	r.epoch = time.Now().Add(-2 * time.Hour).Truncate(time.Hour)
 	r.subject = r.newApplication("subject", r.Daemons.Bootstrap(), s.protocol)
+	r.described = testbed.NewDescription(t)
+	r.subject.settings["description.file"] = string(r.described)
+	r.knowledge = r.describedFlags
 	// With the streams protocol, Kafka would refuse the topology of a second release.
 	r.reference = r.newApplication("reference", r.Kafka.Bootstrap(), "classic")
 	return r
+}
+
+// describedFlags gives the description to each command that cannot get it from the application, and vouches for all names.
+func (r *pair) describedFlags() (flags []string) {
+	if r.config.daemon != "" && r.Daemons.Nodes[0].Bin == r.config.daemon {
+		return nil
+	}
+	if r.config.protocol == "classic" {
+		flags = append(flags, r.described.Flag())
+	}
+	if !r.asked {
+		flags = append(flags, r.described.PerKey(r.T), "--assume-removed="+strings.Join(r.topics(r.T.Context(), r.prefix), ","))
+	}
+	return flags
 }
 
 func (r *pair) inputPrefix() string { return r.prefix + "input" }

@@ -42,17 +42,17 @@ func (c claim) program() string {
 	return flagIf(c.node.is("compositeKeys") && (!c.spaced() || c.node.repartitioned), "--store-key="+store+"="+c.host.storeKeys(c.encoding))
 }
 
-// mayGetLateRecords also holds for a store of which the command knows only that its tasks read a repartition topic: one that is kept,
-// and so not read, and one beside a foreign-key join.
 func (c claim) mayGetLateRecords() bool {
-	if !c.node.hasWindows() && !c.node.is("versionedTable") {
-		return false
+	return (c.node.hasWindows() || c.node.is("versionedTable")) && (c.node.repartitioned || sharesPart(c.release, c.node, func(n node) bool {
+		return n.repartitioned && n.is("joinVersioned") && n.With == c.node.ID
+	}))
+}
+
+// offered returns a flag with the names that the refusal lists.
+func offered(flag string) func(claim) string {
+	return func(c claim) string {
+		return flag + "=" + strings.TrimSuffix(regexp.MustCompile(`add ` + flag + ` (\S+)`).FindStringSubmatch(c.line)[1], ".")
 	}
-	if strings.Contains(c.line, "its tasks may read") {
-		return sharesPart(c.release, c.node, node.isForeignKeyJoin) || c.protocol == "classic" && slices.ContainsFunc(c.release, node.isForeignKeyJoin)
-	}
-	reads := sharesPart(c.release, c.node, func(n node) bool { return n.beginsPart || n.isForeignKeyJoin() })
-	return c.node.repartitioned || reads && c.wholeParts(c.release)[parts(c.release)[c.node.ID]]
 }
 
 func operator(op string) func(claim) bool { return func(c claim) bool { return c.node.is(op) } }
@@ -66,9 +66,15 @@ func flagIf(truthful bool, flag string) string {
 
 var reasons = []reason{
 	{
-		name: "the classic protocol hides the topology", message: `cannot see the topology`, guide: "uses the classic protocol",
-		holds: func(c claim) bool { return c.protocol == "classic" },
-		flag:  func(claim) string { return "--assume-plain-topology" }, // checkTasks demands that a versioned store is kept
+		name: "a processor is not known to use only its key", message: `has processors of the application's own`, guide: "--per-key",
+		holds: func(c claim) bool { return slices.ContainsFunc(c.release, node.hidesItsKind) }, flag: offered("--per-key"),
+	},
+	{
+		name: "the description lacks a topic", message: `the description lacks`, guide: "--assume-removed",
+		holds: func(c claim) bool {
+			return c.protocol == "classic" && !slices.Equal(c.release, c.releases[0]) && c.changes[0] != "keep"
+		},
+		flag: offered("--assume-removed"),
 	},
 	{
 		name: "a repartition topic may have a size or partitioner of its own", message: `cannot tell how the repartition topic (\S+) is partitioned`,

@@ -27,10 +27,13 @@ func TestMain(m *testing.M) {
 }
 
 // A rig is a daemon beside the shared Kafka.
-type rig struct{ testbed.Operator }
+type rig struct {
+	testbed.Operator
+	knowledge func() []string // returns flags for each streams scale; may be nil
+}
 
 func newRig(bed *testbed.Bed) rig {
-	return rig{testbed.Operator{Bed: bed, Patience: *patience, Pause: 2 * testbed.Interval}}
+	return rig{Operator: testbed.Operator{Bed: bed, Patience: *patience, Pause: 2 * testbed.Interval}}
 }
 
 // streamsScale runs the command, and returns its error message; "" if it has succeeded.
@@ -60,6 +63,9 @@ func (r rig) streamsScaleOutput(id string, factor int, flags ...string) (output,
 // scaleCommand uses the binary that the daemon runs.
 func (r rig) scaleCommand(ctx context.Context, id string, factor int, flags ...string) *exec.Cmd {
 	args := append([]string{"streams", "scale", id, "--factor", fmt.Sprint(factor), "--bootstrap", r.Daemons.Bootstrap()}, flags...)
+	if r.knowledge != nil {
+		args = append(args, r.knowledge()...)
+	}
 	return exec.CommandContext(ctx, r.Daemons.Nodes[0].Bin, args...)
 }
 

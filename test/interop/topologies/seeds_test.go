@@ -64,6 +64,7 @@ func playSeed(t *testing.T, h host, seed int, protocol string, counts *tally) {
 	t.Log(s)
 	r := newRun(t, h, fmt.Sprint(protocol, seed), s)
 	r.tally, r.rewinds = counts, seed%2 == 0
+	r.asked = true
 	if played := r.play(); !t.Failed() {
 		outcome = played
 	}
@@ -166,7 +167,7 @@ func (r *run) divideNewSources() {
 
 // scale reports whether the application was scaled. Either way it runs afterwards, and has processed further records.
 func (r *run) scale(s scaling) bool {
-	if s.stopped && (r.protocol == "streams" || r.mustScale(r.release)) { // a classic application shows its parts only while it runs
+	if s.stopped {
 		r.subject.stop()
 	}
 	plan, accepted := r.negotiate(s.factor)

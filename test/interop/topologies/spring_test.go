@@ -42,7 +42,7 @@ func TestSpringCloudStream(t *testing.T) {
 			s.visit(1) // these counts are in the caches when the scaling begins
 			if factor > 1 {
 				s.awaitCommits()
-				require.Empty(t, s.streamsScale(s.id, factor, "--assume-plain-topology"))
+				require.Empty(t, s.streamsScale(s.id, factor, "--topology="+s.instances[0].SaveTopology()))
 			}
 			tasks := factor * springPartitions
 			s.awaitTasks(s.Topic, tasks)

@@ -12,18 +12,9 @@ type Trace struct {
 	Found, Crossed int64 // see [Samples.lookUp]
 	missing        Tally
 	Unexplained    Tally // missing, although the samples have the records of the entry's time
-	// Matched entries have the key and the timestamp of one record. unmatched ones do not, although no record of their time is gone.
-	Matched, Unmatched int64
 }
 
 func (t *Trace) add(r *kgo.Record, hash uint64, timestamp int64, in Samples) {
-	record := hashRecord(hash, timestamp)
-	switch {
-	case slices.ContainsFunc(in, func(s *Sample) bool { return s.has(record) }):
-		t.Matched++
-	case !slices.ContainsFunc(in, func(s *Sample) bool { return s.lacks(timestamp) }):
-		t.Unmatched++
-	}
 	switch known, crossed := in.lookUp(hash, timestamp); {
 	case !known:
 		t.missing.Add(r)

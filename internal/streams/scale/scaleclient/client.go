@@ -34,6 +34,12 @@ func (c Client) Offsets(ctx context.Context, app, input string) ([]scale.Offset,
 	return status.Offsets, err
 }
 
+// Versions returns those of Kafka Streams that the daemons have seen in a classic application since they started.
+func (c Client) Versions(ctx context.Context, app string) ([]scale.Sighting, error) {
+	status, err := c.describe(ctx, app, scale.VersionsConfig)
+	return status.Versions, err
+}
+
 func (c Client) describe(ctx context.Context, app, config string) (status scale.Status, err error) {
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: app, ConfigNames: []string{config}},

@@ -1,7 +1,12 @@
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Properties;
@@ -17,6 +22,7 @@ import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.ThreadMetadata;
+import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.EmitStrategy;
 import org.apache.kafka.streams.kstream.Grouped;
@@ -120,7 +126,7 @@ public final class Streams {
       String[] setting = args[i].split("=", 2);
       settings.put(setting[0], setting[1]);
     }
-    KafkaStreams streams = new KafkaStreams(topology.apply(settings).build(settings), settings);
+    KafkaStreams streams = new KafkaStreams(described(topology.apply(settings).build(settings), settings), settings);
     Brake.rate = Long.parseLong(settings.getOrDefault("warmup.rate", "0").toString());
     streams.setStandbyUpdateListener(new Brake());
     Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofSeconds(20))));
@@ -130,6 +136,20 @@ public final class Streams {
       String[] tagged = question.split(" ", 2);
       answers.println(tagged[0] + " " + answer(streams, tagged[1].split(" ")));
     }
+  }
+
+  /** Writes the description to the file that the setting description.file names, if any. Other instances may do so at the same time. */
+  static Topology described(Topology topology, Properties settings) {
+    if (settings.get("description.file") instanceof String name) {
+      try {
+        Path file = Path.of(name);
+        Path written = Files.writeString(Files.createTempFile(file.getParent(), null, null), topology.describe().toString());
+        Files.move(written, file, StandardCopyOption.ATOMIC_MOVE);
+      } catch (IOException e) {
+        throw new UncheckedIOException(e);
+      }
+    }
+    return topology;
   }
 
   /** Slows warm-up and standby tasks, so that their duration does not depend on the machine. */

@@ -5,8 +5,11 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Properties;
+import java.util.Set;
 import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
@@ -15,9 +18,14 @@ import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.KTable;
 import org.apache.kafka.streams.kstream.Materialized;
+import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
+import org.apache.kafka.streams.processor.api.ContextualFixedKeyProcessor;
+import org.apache.kafka.streams.processor.api.FixedKeyRecord;
+import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.QueryableStoreTypes;
+import org.apache.kafka.streams.state.Stores;
 
 /**
  * Small applications whose results a scaling could change, all in one process. Each line on standard input is {@code start ID TOPOLOGY
@@ -78,7 +86,7 @@ public final class Ordinary {
     StreamsBuilder builder = new StreamsBuilder();
     String topic = settings.getProperty("topic");
     results(words[2], builder, topic).mapValues(value -> String.valueOf(value)).to(topic + "-results");
-    KafkaStreams streams = new KafkaStreams(builder.build(settings), settings);
+    KafkaStreams streams = new KafkaStreams(Streams.described(builder.build(settings), settings), settings);
     streams.start();
     return streams;
   }
@@ -92,12 +100,36 @@ public final class Ordinary {
       case "rows" -> input.selectKey((key, row) -> row).toTable(Materialized.as("state")).toStream();
       case "pages" -> byKey(input.groupBy((user, page) -> page).windowedBy(minutes).count(Materialized.as("state")));
       case "named-pages" -> byKey(input.groupBy((user, page) -> page, Grouped.as("pages")).windowedBy(minutes).count(Materialized.as("state")));
+      case "unlogged" -> input.groupByKey()
+          .count(Materialized.<String, Long, KeyValueStore<Bytes, byte[]>>as("cache").withLoggingDisabled()).toStream();
+      case "scanning" -> {
+        builder.addStateStore(Stores.keyValueStoreBuilder(Stores.inMemoryKeyValueStore("state"), null, null));
+        yield input.processValues(Ranking::new, "state");
+      }
+      case "partitioned" -> {
+        input.to(topic + "-names", Produced.streamPartitioner((name, key, value, partitions) -> Optional.of(Set.of(key.length() % partitions))));
+        yield builder.<String, String>stream(topic + "-names").groupByKey().count(Materialized.as("state")).toStream();
+      }
+      case "own-pages" -> {
+        input.selectKey((user, page) -> page).to(topic + "-names");
+        yield byKey(builder.<String, String>stream(topic + "-names").groupByKey().windowedBy(minutes).count(Materialized.as("state")));
+      }
       case "beside" -> {
         input.groupBy((user, page) -> page, Grouped.as("pages")).count(Materialized.as("totals"));
         yield byKey(input.groupByKey().windowedBy(minutes).count(Materialized.as("state")));
       }
       default -> throw new IllegalArgumentException(topology);
     };
+  }
+
+  /** Writes each entry under its record's key, and reads those of all keys. */
+  private static final class Ranking extends ContextualFixedKeyProcessor<String, String, Long> {
+    @Override
+    public void process(FixedKeyRecord<String, String> record) {
+      KeyValueStore<String, String> state = context().getStateStore("state");
+      state.put(record.key(), record.value());
+      context().forward(record.withValue(state.approximateNumEntries()));
+    }
   }
 
   private static KStream<String, Long> byKey(KTable<Windowed<String>, Long> counts) {

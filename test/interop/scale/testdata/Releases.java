@@ -79,7 +79,7 @@ public final class Releases {
       };
       results.mapValues(value -> String.valueOf(value)).selectKey((key, value) -> part + " " + key).to(settings.getProperty("results"));
     }
-    INSTANCES.put(instance, new KafkaStreams(builder.build(settings), settings));
+    INSTANCES.put(instance, new KafkaStreams(Streams.described(builder.build(settings), settings), settings));
     INSTANCES.get(instance).start();
   }
 

@@ -61,7 +61,7 @@ public final class Host {
       request.get("Settings").properties().forEach(setting -> settings.put(setting.getKey(), setting.getValue().asText()));
       JsonNode topology = request.get("Topology");
       StreamsBuilder builder = topology.isArray() ? new Composer(request) : topology.isObject() ? new Joins(request) : new Examples(request);
-      streams = new KafkaStreams(builder.build(settings), settings);
+      streams = new KafkaStreams(Streams.described(builder.build(settings), settings), settings);
       streams.setStateListener((state, former) -> {
         if (state == KafkaStreams.State.REBALANCING) {
           rebalances.incrementAndGet();
