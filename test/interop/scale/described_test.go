@@ -2,12 +2,14 @@ package scale
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/test/interop/testbed"
+	"github.com/coordinatord/coordinatord/test/realkafka"
 )
 
 // The topics of these applications look like those of a count. Only their descriptions show why a scaling would change their results.
@@ -91,11 +93,15 @@ func TestEvidenceFromJMX(t *testing.T) {
 // Kafka Streams 3.4.0 joins streams wrongly once a thread has two tasks (KAFKA-14862). The daemons remember its version after a stop.
 func TestEvidenceOfAnOldVersion(t *testing.T) {
 	t.Parallel()
-	a := newRow(t, count, testbed.Options{Daemons: 3}).application("count", classic34, steady).run(1)
+	libs, err := realkafka.InstallMaven(t.Context(), "kafka-streams-3.4", regexp.MustCompile(`>3\.9\.\d+<`).ReplaceAll(streams39, []byte(">3.4.0<")))
+	require.NoError(t, err)
+	// The verifier would load classes of newer releases, which a count does not use.
+	program := ordinaryProgram(t).With("-Xverify:none").WithLibs(libs)
+	a := startOrdinaryHost(t, program, testbed.Options{Daemons: 3}).application(t, classic, "count", 1)
+	a.begins(compactKey)
 	const reason = `Kafka Streams 3\.4\.0.*--accept-old-version`
 	a.refuses(reason, a.scaleArgs(2)...)
-	a.stop()
-	a.Until("the group is empty", a.isEmpty(a.id))
+	a.stops()
 	a.refuses(reason, a.scaleArgs(2)...)
 	a.scale(2, "--accept-old-version")
 }

@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/coordinatord/coordinatord/test/realkafka"
@@ -16,19 +15,13 @@ import (
 //go:embed testdata/kafka-streams-3.9.xml
 var streams39 []byte
 
-// classic34 is older than any version that is scaled without consent.
-const classic34 client = "classic-3.4"
-
 // program returns Shop with the application's release of Kafka Streams.
 func (a *application) program() jvm.Program {
 	program := jvm.Compile(a.T, "test/interop/scale/testdata/Shop.java", "test/interop/drivers/java/Streams.java").With(jvm.LogAsInTestdata, "-Xms96m", "-Xverify:none")
-	name, project := "kafka-streams-3.9", streams39
-	if a.client == classic34 {
-		name, project = "kafka-streams-3.4", regexp.MustCompile(`>3\.9\.\d+<`).ReplaceAll(project, []byte(">3.4.0<"))
-	} else if a.client != classic39 {
+	if a.client != classic39 {
 		return program
 	}
-	libs, err := realkafka.InstallMaven(a.T.Context(), name, project)
+	libs, err := realkafka.InstallMaven(a.T.Context(), "kafka-streams-3.9", streams39)
 	require.NoError(a.T, err)
 	return program.WithLibs(libs)
 }

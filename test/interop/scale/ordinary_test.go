@@ -22,8 +22,15 @@ type ordinaryHost struct {
 }
 
 func newOrdinaryHost(t *testing.T) *ordinaryHost {
-	r := newIdleRow(t, &topology{stores: []string{"state"}}, testbed.Options{})
-	program := jvm.Compile(t, "test/interop/scale/testdata/Ordinary.java", "test/interop/drivers/java/Streams.java").With(jvm.LogAsInTestdata)
+	return startOrdinaryHost(t, ordinaryProgram(t), testbed.Options{})
+}
+
+func ordinaryProgram(t *testing.T) jvm.Program {
+	return jvm.Compile(t, "test/interop/scale/testdata/Ordinary.java", "test/interop/drivers/java/Streams.java").With(jvm.LogAsInTestdata)
+}
+
+func startOrdinaryHost(t *testing.T, program jvm.Program, o testbed.Options) *ordinaryHost {
+	r := newIdleRow(t, &topology{stores: []string{"state"}}, o)
 	return &ordinaryHost{r, program.Run(t, jvm.Options{Disk: filepath.Join(r.dir, "applications"), Patience: *patience})}
 }
 
