@@ -35,8 +35,12 @@ func (a *application) footprint() (lines []string) {
 			}
 		}
 	}
-	tombstones := slices.DeleteFunc(a.readAll(a.EndOffsets(a.changelogs()[0])), func(r *kgo.Record) bool { return r.Value != nil })
 	slices.Sort(lines)
+	changelog := a.changelogs()[0]
+	if !topics.Has(changelog) { // the store has its logging disabled
+		return lines
+	}
+	tombstones := slices.DeleteFunc(a.readAll(a.EndOffsets(changelog)), func(r *kgo.Record) bool { return r.Value != nil })
 	return append(lines, fmt.Sprint("tombstones: ", len(tombstones)))
 }
 
