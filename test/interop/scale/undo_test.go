@@ -55,6 +55,7 @@ func TestUndo(t *testing.T) {
 			a.Must(a.undoArgs("--rewind")...)
 			a.judge.repeatable, a.judge.seen = a.judge.seen, map[result]bool{}
 			a.settings = atDaemon
+			a.load.pause() // it has run throughout, and goesOn resumes it
 			a.goesOn(partitions)
 			require.NotEmpty(t, a.judge.repeatable, "results from before the scaling were written again")
 		},
