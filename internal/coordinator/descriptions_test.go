@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +13,9 @@ import (
 
 func sendDescription(ds *descriptions, group, member, text string) {
 	msg := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: group, MemberID: member}
-	msg.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{{SubtopologyID: text}}
+	for part := range slices.Chunk([]byte(text), math.MaxInt16) { // the protocol has no longer strings
+		msg.TopologyDescription.Subtopologies = append(msg.TopologyDescription.Subtopologies, kmsg.TopologyDescriptionSubtopology{SubtopologyID: string(part)})
+	}
 	ds.receive(msg)
 }
 

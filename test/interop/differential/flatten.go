@@ -199,8 +199,6 @@ func (n *normaliser) canonical(req kmsg.Request, resp kmsg.Response) {
 			c := &r.Coordinators[i]
 			c.Host, c.Port = n.address(c.Host, c.Port)
 		}
-	case *kmsg.StreamsGroupHeartbeatResponse:
-		r.TopologyDescriptionRequired = false // D5
 	case *kmsg.ApiVersionsResponse:
 		own := r.ApiKeys[:0]
 		for _, k := range r.ApiKeys {

@@ -14,6 +14,7 @@ import (
 func canonicalStreamsBeat(r *streamsResponse) {
 	countTasks(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks)
 	canonicalStatuses(r)
+	r.TopologyDescriptionRequired = false // D5
 	if r.ErrorCode == 0 {
 		r.EndpointInformationEpoch, r.PartitionsByUserEndpoint = 0, nil
 	}
