@@ -29,7 +29,7 @@ func Resolve(app *scale.App, t *topology.Topology, shown func(name string) topol
 	r := Resolution{NewSources: map[string]scale.Input{}}
 	for i := range t.Subtopologies {
 		sub := &t.Subtopologies[i]
-		r.Conflict = cmp.Or(r.Conflict, s.conflict(t, sub))
+		r.Conflict = cmp.Or(r.Conflict, s.conflict(sub))
 		tasks := s.tasks(sub)
 		for _, name := range sub.Sources {
 			if _, sized := r.NewSources[name]; !sized && app.Input(name) == nil {
@@ -99,7 +99,7 @@ func (s sizer) addSource(sub *topology.Subtopology, name string, tasks int32) sc
 }
 
 // conflict finds two topics of a sub-topology that scalings have given different numbers of tasks.
-func (s sizer) conflict(t *topology.Topology, sub *topology.Subtopology) string {
+func (s sizer) conflict(sub *topology.Subtopology) string {
 	known := slices.DeleteFunc(sub.Inputs(), func(name string) bool { return s.app.Input(name) == nil || s.topics[name].Partitions == 0 })
 	for _, name := range known {
 		a, b := s.app.Input(known[0]), s.app.Input(name)
