@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/test/realkafka"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/test/interop/testbed"
-	"github.com/coordinatord/coordinatord/test/realkafka"
 )
 
 // The topics of these applications look like those of a count. Only their descriptions show why a scaling would change their results.

@@ -33,7 +33,7 @@ type rig struct {
 }
 
 func newRig(bed *testbed.Bed) rig {
-	return rig{Operator: testbed.Operator{Bed: bed, Patience: *patience, Pause: 2 * testbed.Interval}}
+	return rig{Bed: bed, Patience: *patience, Pause: 2 * testbed.Interval}
 }
 
 // streamsScale runs the command, and returns its error message; "" if it has succeeded.
