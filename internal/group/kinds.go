@@ -359,3 +359,12 @@ func (m *Machine) changePark(c *event.ChangePark) {
 }
 
 func (m *Machine) newGroup(name string) kind.Group { return kind.NewGroup(&m.leader, &m.lanes, name) }
+
+// beginLimit makes sure that the fetches of all members can be recognized.
+func (m *Machine) beginLimit(name string) {
+	if g := m.enter(name); g != nil {
+		if c, ok := g.Kind.(*classic.Group); ok {
+			c.RenewClients()
+		}
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/group/classic"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 )
@@ -25,15 +24,6 @@ const workersAndRate = "the group has workers, whose fetches --max-rate cannot l
 
 // rateEndsOnKafka warns of a return to Kafka.
 const rateEndsOnKafka = "--max-rate does not hold on Kafka: its consumers get records there as fast as they take them"
-
-// beginLimit makes sure that the fetches of all members can be recognized.
-func (m *Machine) beginLimit(name string) {
-	if g := m.enter(name); g != nil {
-		if c, ok := g.Kind.(*classic.Group); ok {
-			c.RenewClients()
-		}
-	}
-}
 
 // describeSharedRate says that a group is held back by the limit of another, since their members cannot be told apart. A group without
 // lanes gets a description for that.

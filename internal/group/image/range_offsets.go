@@ -144,6 +144,19 @@ func (im *Group) Committed(topic string, id TopicID, partition int32) (keyrange.
 	return keyrange.Position{Offset: p.Offset, LeaderEpoch: max(p.Epoch, keyrange.NoLeaderEpoch)}, true
 }
 
+// CopyOfProgress returns the frontier of a partition in a group of any kind.
+func (im *Group) CopyOfProgress(topic string, id TopicID, partition int32) (f keyrange.Frontier) {
+	if im.IsRange() {
+		if p := im.Ranges.Partition(topic, id, partition); p != nil {
+			return p.Frontier.Clone()
+		}
+	}
+	if at, ok := im.Committed(topic, id, partition); ok {
+		f.Reset(keyrange.Whole(), at)
+	}
+	return f
+}
+
 // HighestPartition returns the highest partition of a topic that has a frontier or an offset, or -1.
 func (im *Group) HighestPartition(topic string, id TopicID) int32 {
 	top := im.Ranges.highest(topic, id)

@@ -52,16 +52,8 @@ func (g *Group) meterThroughput() {
 func (g *Group) frontiers() map[LoadKey]keyrange.Frontier {
 	all := make(map[LoadKey]keyrange.Frontier)
 	for _, t := range g.Image.Topics {
-		t.Each(func(partition int32, at image.Offset) {
-			key := LoadKey{Topic: t.Topic.Name, ID: t.Topic.ID, Partition: partition}
-			var f keyrange.Frontier
-			f.Reset(keyrange.Whole(), keyrange.Position{Offset: at.Offset})
-			if g.Image.IsRange() {
-				if p := g.Image.Ranges.Partition(key.Topic, key.ID, partition); p != nil {
-					f = p.Frontier.Clone()
-				}
-			}
-			all[key] = f
+		t.Each(func(partition int32, _ image.Offset) {
+			all[LoadKey{Topic: t.Topic.Name, ID: t.Topic.ID, Partition: partition}] = g.Image.CopyOfProgress(t.Topic.Name, t.Topic.ID, partition)
 		})
 	}
 	return all

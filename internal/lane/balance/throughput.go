@@ -35,7 +35,7 @@ func (t *Throughput[K]) Note(now time.Duration, members int, interval time.Durat
 	}
 	*t = Throughput[K]{Members: members, since: now, from: to}
 	var records int64
-	for key, f := range to {
+	for key, f := range to { // the order is not seen: it is a sum
 		before, known := from[key]
 		if !known {
 			return
