@@ -48,7 +48,8 @@ func (m *consumer) seekAsWished() {
 			continue
 		}
 		to := min(h.next+h.wish, h.means.part.end())
-		resumesAfter := h.served == 0 && to == h.next+1 // that is no seek, but the habit of [LaneSetting.LastProcessed]
+		// At the start of a grant that is no seek, but the habit of [LaneSetting.LastProcessed]. A kept position may begin the next grant.
+		resumesAfter := to == h.next+1 && (h.served == 0 || m.w.ep.Setting.Lanes.KeepsPositions)
 		if h.wish = 0; to <= h.next || resumesAfter || m.w.lanes.reformed || m.hiddenByNeighbours() {
 			continue
 		}

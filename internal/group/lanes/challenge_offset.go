@@ -91,8 +91,8 @@ func (pl *Planner) Challenge(client image.Client, memberID *string, topics []eve
 
 // DropsCommit reports whether a challenge keeps an offset of a whole partition from being stored. Besides a lower one, that is any of a
 // member that was told the chosen offset: it may have reset to the log end. With --no-merge it may rightly have gone on from its own offset.
-// pl may be nil.
-func DropsCommit(g *kind.Group, pl *Planner, pi *image.PartitionImage, offset int64) bool {
+// owner is the client of the sender if that holds the partition, else nil. pl may be nil.
+func DropsCommit(g *kind.Group, pl *Planner, pi *image.PartitionImage, owner *image.Client, offset int64) bool {
 	if pi == nil || plant.ChallengeStored {
 		return false
 	}
@@ -107,7 +107,11 @@ func DropsCommit(g *kind.Group, pl *Planner, pi *image.PartitionImage, offset in
 		return false
 	}
 	c := pl.challenges.running[layout.KeyOf(pi)]
-	return c != nil && c.misled() && (pl.mode != lane.NoMerge || c.phase == ending)
+	if c == nil || !c.misled() {
+		return false
+	}
+	// A hold may outlast its member. An owner with another client id was told nothing, and is served.
+	return c.phase == ending || pl.mode != lane.NoMerge && (owner == nil || owner.ID == c.client.ID)
 }
 
 // addHolds asks for the hold of all records, which must not stop another group, and for that of the chosen offset, which may. c may be nil.

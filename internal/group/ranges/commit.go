@@ -195,7 +195,12 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, pc *plainCommit, fro
 		}
 	}
 	if pc != nil {
-		if e := &pc.entries[at]; e.slots == keyrange.Whole() && lanes.DropsCommit(g.Group, g.lanes, e.pi, e.Offset) {
+		e := &pc.entries[at]
+		var owner *image.Client
+		if e.held {
+			owner = &mb.Client
+		}
+		if e.slots == keyrange.Whole() && lanes.DropsCommit(g.Group, g.lanes, e.pi, owner, e.Offset) {
 			return pc.dropChallenged(e, p), ""
 		}
 		return pc.fill(at, p), ""
