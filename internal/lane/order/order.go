@@ -61,9 +61,9 @@ func (r Rule) OrderBy() string {
 		return "header:" + r.Header
 	case None:
 		return "none"
-	default:
-		return "key"
+	case Key:
 	}
+	return "key"
 }
 
 // spreadPrefix comes first in the text of a rule, since a header's name may end in anything.
@@ -98,9 +98,9 @@ func (r Rule) Value(key []byte, header func(name string) []byte) []byte {
 		return header(r.Header)
 	case None:
 		return nil
-	default:
-		return key
+	case Key:
 	}
+	return key
 }
 
 // goldenRatio is 2³² divided by the golden ratio. Its multiples fill any range of slots evenly, also if only every second offset has a
