@@ -64,7 +64,7 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 	back := []string{"--group", "app-2", "--to", "orders", "--streams"}
 	r = run(back...)
 	require.Equal(t, exitFailed, r.code)
-	require.Contains(t, r.stderr, "again, which would count twice: let the application catch up")
+	require.Contains(t, r.stderr, "again, which would count twice: pause the producers, let the application catch up")
 	for v := range int32(4) {
 		ahead.AddOffset("orders.x4", v, 30, -1)
 	}
