@@ -28,6 +28,7 @@ type Machine struct {
 	awaited   map[sender]string     // the topic for which the heartbeats of a member wait
 	sweep     kind.Deadline
 	pauseEnd  kind.Deadline // see checkPauses
+	lastLease int64         // the latest end of a command's pause that this leader has proposed, in Unix milliseconds
 	sweeps    []string      // groups that the current sweep has yet to check
 	unchecked int           // steps since the invariants were last checked, under their build tag
 

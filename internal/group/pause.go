@@ -123,6 +123,7 @@ func ownAssignors(im *image.Group) (names []string, unfit string) {
 func (m *Machine) proposePause(r *image.PauseUpdate, by string, respond func(image.Code)) {
 	before := describePause(m.image.Group(r.Group))
 	if r.Until != 0 { // now, since a record that is reported as failed may still be committed
+		m.lastLease = max(m.lastLease, r.Until)
 		m.watchPause(r.Until)
 	}
 	m.leader.Propose(r, &kind.Waiter{Failed: respond, Abandoned: respond, Committed: func(o image.Outcome) {
@@ -168,6 +169,11 @@ func (m *Machine) watchReset(im *image.Group) {
 
 // checkPauses resumes the groups whose command has died, and stores the commits that a reset has held for long enough.
 func (m *Machine) checkPauses() {
+	if m.leaseLeft(m.lastLease) > 0 { // its record may not be in the image yet
+		m.watchPause(m.lastLease)
+	} else {
+		m.lastLease = 0
+	}
 	for _, im := range m.image.Groups() {
 		if im.OwesSettling(m.leader.Wall) { // after a failure, the next check proposes it again
 			m.leader.Propose(&image.PauseUpdate{Group: im.Name, Settles: true, Since: m.leader.Wall}, &kind.Waiter{
