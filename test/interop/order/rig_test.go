@@ -191,7 +191,7 @@ func (g *group) callsSince(at int64) []call {
 // mayFollow lets the oracle accept an order from now on.
 func (g *group) mayFollow(by value) {
 	g.orders = append(g.orders, oracle.Order{
-		Span:  oracle.Span{From: testbed.Now(), To: forever},
+		From: testbed.Now(), To: forever,
 		Value: func(partition int32, offset int64) *string { return by(g.logs[partition][offset]) },
 	})
 }

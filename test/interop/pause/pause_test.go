@@ -11,13 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/test/interop/member"
 	"github.com/coordinatord/coordinatord/test/interop/pods"
@@ -167,7 +166,7 @@ func (g *group) awaitHandled(further int64) {
 		passes := g.passes()
 		require.GreaterOrEqual(c, len(passes), len(g.targets))
 		below := slices.DeleteFunc(passes[len(g.targets)-1], func(c oracle.HandlerCall) bool { return c.Offset >= end })
-		require.EqualValues(c, end-g.targets[len(g.targets)-1], len(below))
+		require.Len(c, below, int(end-g.targets[len(g.targets)-1]))
 	})
 }
 

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/coordinatord/coordinatord/test/lab"
+	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/test/interop/testbed"
 )
