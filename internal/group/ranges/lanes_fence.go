@@ -52,11 +52,11 @@ func (pc *plainCommit) passesMark(e *plainEntry) bool {
 	if !g.Leader.Config.Lanes.Fenced || e.Offset < 0 { // a negative offset is stored as the lane's own, or as the log start
 		return false
 	}
-	commit := g.LaneState.Marks.Commit
+	via := mark.ByCommit
 	if pc.unnamed {
-		commit = g.LaneState.Marks.CommitAnonymous
+		via = mark.ByAnonymous
 	}
-	admitted, changed := commit(g.Name, g.PlaceOf(e.pi, e.slots), e.low, e.Offset)
+	admitted, changed := g.LaneState.Marks.Commit(g.Name, g.PlaceOf(e.pi, e.slots), e.low, e.Offset, via)
 	if changed {
 		g.MarkExceeded()
 	}

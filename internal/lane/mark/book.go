@@ -182,7 +182,7 @@ func (b *Book) Claim(c *Claim, final bool, now time.Duration) (v Verdict, gaps [
 		// A breach needs the proof that the fetch is the member's. A mark that may be lost does not: its member would wait for ever if it
 		// commits only after further records, and a stranger causes no more than one new grant.
 		isMember := held == 1 && c.OthersIdle > min(now-m.gotAt, c.AdmittedAgo)
-		if (isMember || b.mayBeLost(m)) && b.exceed(m, c.Offset, false) {
+		if (isMember || b.mayBeLost(m)) && b.exceed(m, c.Offset, ByFetch) {
 			changed = append(changed, m.group)
 		}
 	}
@@ -200,9 +200,19 @@ func (b *Book) Unproven(group string, p Place, member string, offset int64) (_ G
 	return Gap{p, m.to, offset}, offset > m.to && !m.open
 }
 
+// Via says how a member has shown an offset.
+type Via uint8
+
+// The ways.
+const (
+	ByFetch Via = iota
+	ByCommit
+	ByAnonymous // a transaction that names no member, and so may be that of a former owner
+)
+
 // Commit decides the commit of a lane by its owner, after the leader has looked into [Book.Unproven]. stored is the lane's present offset.
 // changed says that the group has lost a mark by the commit, or has a breach.
-func (b *Book) Commit(group string, p Place, stored, offset int64) (admitted, changed bool) {
+func (b *Book) Commit(group string, p Place, stored, offset int64, via Via) (admitted, changed bool) {
 	m := b.Of(group, p)
 	if m == nil {
 		return offset <= stored, false
@@ -216,16 +226,7 @@ func (b *Book) Commit(group string, p Place, stored, offset int64) (admitted, ch
 		m.to = offset
 		return true, false
 	}
-	return false, b.exceed(m, offset, true)
-}
-
-// CommitAnonymous is [Book.Commit] for a transaction that names no member, and so may be that of a former owner. It is no breach by
-// itself: an owner that has sought forward also fetches there.
-func (b *Book) CommitAnonymous(group string, p Place, stored, offset int64) (admitted, changed bool) {
-	if m := b.Of(group, p); m != nil {
-		m.former = max(m.former, offset)
-	}
-	return b.Commit(group, p, stored, offset)
+	return false, b.exceed(m, offset, via)
 }
 
 // mayBeLost reports whether a member may have been served more than its mark shows. An absent daemon admits no connection anew, so it
@@ -235,7 +236,7 @@ func (b *Book) mayBeLost(m *Mark) bool {
 }
 
 // exceed takes an offset of the member above its mark, and reports whether that changes anything.
-func (b *Book) exceed(m *Mark, offset int64, byCommit bool) (changed bool) {
+func (b *Book) exceed(m *Mark, offset int64, via Via) (changed bool) {
 	m.refused = max(m.refused, offset)
 	switch {
 	case m.standing >= lost:
@@ -245,12 +246,12 @@ func (b *Book) exceed(m *Mark, offset int64, byCommit bool) (changed bool) {
 		return true
 	// Some clients commit a revoked partition late, even under a new member id, or keep its offset in a map. That is no proof of a skip:
 	// a member that has sought forward also fetches there.
-	case byCommit && offset <= m.former && !m.stopped:
+	case !m.stopped && (via == ByAnonymous || via == ByCommit && offset <= m.former):
 		return false
 	}
 	m.standing = breached
 	if c := b.groups[m.group]; c.breach == nil {
-		c.breach = &Breach{Reader{m.client, m.place}, m.to, offset, byCommit}
+		c.breach = &Breach{Reader{m.client, m.place}, m.to, offset, via != ByFetch}
 	}
 	return true
 }

@@ -43,7 +43,7 @@ func (w *world) admits(offset int64) bool {
 
 // commit returns the outcome of a commit of the group g.
 func (w *world) commit(offset int64) string {
-	admitted, _ := w.Commit("g", place, w.terms.Stored, offset)
+	admitted, _ := w.Commit("g", place, w.terms.Stored, offset, ByCommit)
 	switch isLost, _ := w.Of("g", place).Lost(); {
 	case admitted:
 		return "stored"
@@ -137,12 +137,12 @@ func TestWhatACommitOf700Means(t *testing.T) {
 
 func TestATransactionThatNamesNoMemberIsNoBreachByItself(t *testing.T) {
 	w := newWorld(t)
-	admitted, _ := w.CommitAnonymous("g", place, 500, 700)
+	admitted, _ := w.Commit("g", place, 500, 700, ByAnonymous)
 	require.False(t, admitted)
 	require.Nil(t, w.TakeBreach("g"))
 
 	w.Claim(&Claim{Reader: reader, Offset: 700}, true, w.now)
-	w.CommitAnonymous("g", place, 500, 700)
+	w.Commit("g", place, 500, 700, ByAnonymous)
 	require.NotNil(t, w.TakeBreach("g"), "the owner fetches there too")
 }
 
