@@ -21,7 +21,8 @@ type Loads struct {
 	UnevenUntil time.Duration
 	ListedAt    time.Duration // when a group that is no range group last asked for log ends
 	// Throughput is measured only while the group is served its rate limit.
-	Throughput balance.Throughput[LoadKey]
+	Throughput    balance.Throughput[LoadKey]
+	throughputDue time.Duration
 }
 
 // Of returns the log of a partition, and adds it if it is missing.

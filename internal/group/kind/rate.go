@@ -2,6 +2,7 @@ package kind
 
 import (
 	"math"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
@@ -39,8 +40,12 @@ func (g *Group) servedRate() *lane.RateUse {
 	return nil
 }
 
-// meterThroughput follows the commits of a group for as long as it is served its limit.
+// meterThroughput follows the commits of a group for as long as it is served its limit. Most commits pay only for a comparison.
 func (g *Group) meterThroughput() {
+	if g.Leader.Now < g.Loads.throughputDue {
+		return
+	}
+	g.Loads.throughputDue = g.Leader.Now + time.Second
 	if use := g.servedRate(); use == nil || !use.Reached || g.Image == nil {
 		g.Loads.Throughput = balance.Throughput[LoadKey]{}
 		return
