@@ -215,7 +215,7 @@ func (o *oracle) laterCommitWins(p *partition, counting []stagedCommit) {
 }
 
 // beforeAdvances lowers an offset to those of committed lanes that have no record up to it. A new leader does not know from where a lane was
-// advanced, and stores its owner's offset as Kafka does. That repeats nothing.
+// advanced, and stores its owner's offset as Kafka does. That repeats nothing, except what that owner has sought back to.
 func (p *partition) beforeAdvances(lanes []keyrange.CommitRange, offset int64) int64 {
 	if !p.split() {
 		return offset
@@ -223,7 +223,7 @@ func (p *partition) beforeAdvances(lanes []keyrange.CommitRange, offset int64) i
 	lowest, to := offset, min(max(offset, 0), p.end())
 	for _, e := range lanes {
 		between := p.records[min(e.Position.Offset, to):to]
-		if !slices.ContainsFunc(between, func(r record) bool { return e.Range.Has(r.key.slot) }) {
+		if !slices.ContainsFunc(between, func(r record) bool { return e.Range.Has(r.key.slot) && !r.repeatable }) {
 			lowest = min(lowest, e.Position.Offset)
 		}
 	}

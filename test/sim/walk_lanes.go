@@ -204,7 +204,11 @@ func laneSetting(d dice) Setting {
 func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (*Stats, *Episode, *Failure) {
 	total := &Stats{}
 	for n := uint64(1); total.Steps < steps || profile == "" && total.Steps < 3*steps && total.RareOfLanes(steps) != nil; n++ {
-		if !isOfWorld(EpisodeSeed(seed, n), profile) {
+		world := profile
+		if total.Steps >= steps && slices.Contains(total.RareOfLanes(steps), RetriesExhausted) { // blind draws would seldom reach it
+			world = retriesWorld
+		}
+		if !isOfWorld(EpisodeSeed(seed, n), world) {
 			continue
 		}
 		ep := WalkLanes(EpisodeSeed(seed, n))
