@@ -78,6 +78,7 @@ const (
 
 	KindPauseUpdate = 61 // begins, renews or ends the pause of a group
 	KindRetryUpdate = 64 // as KindParkUpdate, with the attempts of the policy for bad records
+	KindToldTrust   = 65 // as KindLaneTrustStarts, with the offsets that challenges have told
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -231,7 +231,9 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	case codec.KindLaneTrust:
 		rec = readLaneTrust(&r)
 	case codec.KindLaneTrustStarts:
-		rec = readLaneTrustStarts(&r)
+		rec = readLaneTrustStarts(&r, false)
+	case codec.KindToldTrust:
+		rec = readLaneTrustStarts(&r, true)
 	case codec.KindLaneOptions, codec.KindParkOptions, codec.KindLevelSwitch, codec.KindSwitchV2:
 		rec = readLaneOptions(&r, kind)
 	case codec.KindParkUpdate:

@@ -106,6 +106,9 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		"lane_guard_starts": &LaneTrust{Group: "billing", Memory: trust.Memory{
 			State: trust.OnTrial, Resumed: true, Undos: []trust.Undo{{Topic: "orders", ID: id, Partition: 2, Offset: 143, Owner: "billing-1"}},
 		}},
+		"lane_guard_told": &LaneTrust{Group: "billing", Memory: trust.Memory{
+			Resumed: true, Told: []trust.Merge{{Topic: "orders", ID: id, Partition: 2, Offset: 749}},
+		}},
 		"shared_update_commit_start": &RangeUpdate{Group: "billing", Sequence: 303, Changes: []RangeChange{
 			{Kind: ChangeCommitStart, Topic: "orders", ID: id, Partition: 1, Until: -1},
 		}},

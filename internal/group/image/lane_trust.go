@@ -63,29 +63,39 @@ const (
 	minMergeBytes = 19 // topic, id, partition, offset
 )
 
-// appendLaneTrustRecord appends the record with its header, in the older kind if that can hold it.
+// appendLaneTrustRecord appends the record with its header, in the oldest kind that can hold it.
 func appendLaneTrustRecord(dst []byte, r *LaneTrust) []byte {
-	m := &r.Memory
-	if !m.HasStarts() {
+	m, kind := &r.Memory, byte(codec.KindLaneTrustStarts)
+	if len(m.Told) > 0 {
+		kind = codec.KindToldTrust
+	} else if !m.HasStarts() {
 		return appendLaneTrust(append(dst, codec.Format, codec.KindLaneTrust), r)
 	}
-	dst = appendLaneTrust(append(dst, codec.Format, codec.KindLaneTrustStarts), r)
+	dst = appendLaneTrust(append(dst, codec.Format, kind), r)
 	dst = binary.AppendUvarint(appendFlag(appendFlag(dst, m.Resumed), m.ResumesAfter), uint64(len(m.Undos)))
 	for _, u := range m.Undos {
 		dst = append(codec.AppendString(dst, u.Topic), u.ID[:]...)
 		dst = codec.AppendString(codec.AppendVarint(codec.AppendVarint(dst, int64(u.Partition)), u.Offset), u.Owner)
 	}
+	if len(m.Told) > 0 {
+		dst = appendMerges(dst, m.Told)
+	}
 	return dst
 }
 
-func readLaneTrustStarts(r *reader) *LaneTrust {
+func readLaneTrustStarts(r *reader, withTold bool) *LaneTrust {
 	g := readLaneTrust(r)
 	m := &g.Memory
 	m.Resumed, m.ResumesAfter = r.flag(), r.flag()
 	for range r.Count(minMergeBytes + 1) {
 		m.Undos = append(m.Undos, trust.Undo{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint(), Owner: r.Name()})
 	}
-	if !m.HasStarts() || slices.ContainsFunc(m.Undos, func(u trust.Undo) bool { return u.Offset < 0 }) {
+	needsKind := m.HasStarts()
+	if withTold {
+		m.Told = readMerges(r)
+		needsKind = len(m.Told) > 0
+	}
+	if !needsKind || !m.Valid() || slices.ContainsFunc(m.Undos, func(u trust.Undo) bool { return u.Offset < 0 }) {
 		r.Fail(codec.ErrRange)
 	}
 	return g
@@ -102,8 +112,12 @@ func appendLaneTrust(dst []byte, r *LaneTrust) []byte {
 		}
 		dst = codec.AppendVarint(append(dst, byte(k.Restraint)), k.Until)
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(m.Merges)))
-	for _, merge := range m.Merges {
+	return appendMerges(dst, m.Merges)
+}
+
+func appendMerges(dst []byte, merges []trust.Merge) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(merges)))
+	for _, merge := range merges {
 		dst = append(codec.AppendString(dst, merge.Topic), merge.ID[:]...)
 		dst = codec.AppendVarint(codec.AppendVarint(dst, int64(merge.Partition)), merge.Offset)
 	}
@@ -121,11 +135,16 @@ func readLaneTrust(r *reader) *LaneTrust {
 		}
 		m.Kept = append(m.Kept, trust.Kept{Finding: f, Until: r.Varint()})
 	}
-	for range r.Count(minMergeBytes) {
-		m.Merges = append(m.Merges, trust.Merge{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint()})
-	}
+	m.Merges = readMerges(r)
 	if !m.Valid() {
 		r.Fail(codec.ErrRange)
 	}
 	return g
+}
+
+func readMerges(r *reader) (merges []trust.Merge) {
+	for range r.Count(minMergeBytes) {
+		merges = append(merges, trust.Merge{Topic: r.Name(), ID: r.ID(), Partition: r.Int32(), Offset: r.Varint()})
+	}
+	return merges
 }

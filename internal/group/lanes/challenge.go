@@ -97,7 +97,7 @@ type challenge struct {
 // challenges is the planner's state of all of them.
 type challenges struct {
 	running map[layout.Key]*challenge
-	told    map[layout.Key]int64 // the last chosen offset that OffsetFetch may have returned
+	told    map[layout.Key]int64 // the last chosen offset that OffsetFetch may have returned; [trust.Memory.Told] hands it on
 	topics  []string             // those whose tables may have holds of a challenge
 	doubts  int                  // attempts that have ended in doubt
 	doubt   string               // the note of the last one
@@ -117,6 +117,9 @@ func (c *challenge) lostPosition() bool {
 func (pl *Planner) inheritChallenges() {
 	pl.challenges.running = make(map[layout.Key]*challenge)
 	pl.challenges.told = make(map[layout.Key]int64)
+	for _, t := range pl.leader.Durable.LaneTrust(pl.group.Name).Told {
+		pl.challenges.told[layout.NewKey(t.Topic, t.ID, t.Partition)] = t.Offset
+	}
 	for _, pi := range pl.group.Image.Ranges.Partitions {
 		if h := pl.leader.Durable.LaneTable(pi.Topic).ChallengeOf(pl.group.Name, pi.Partition); h != nil && len(h.Clients) > 0 {
 			pl.challenges.noteTopic(pi.Topic)

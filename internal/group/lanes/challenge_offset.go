@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/kind"
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/trust"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -83,7 +84,9 @@ func (pl *Planner) Challenge(client image.Client, memberID *string, topics []eve
 			if c.chosen > 0 { // the metadata may list finished records by their distance from the real offset
 				p.Offset, p.LeaderEpoch = c.chosen, keyrange.NoLeaderEpoch
 				p.Metadata = ""
-				pl.challenges.told[layout.KeyOf(pl.partitionOf(key))] = c.chosen
+				pi := pl.partitionOf(key)
+				pl.challenges.told[layout.KeyOf(pi)] = c.chosen
+				pl.watchdog.memory.Tell(trust.Merge{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Offset: c.chosen})
 			}
 		}
 	}

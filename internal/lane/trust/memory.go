@@ -15,6 +15,8 @@ type Memory struct {
 	Kept      []Kept  // at most MaxKept, beside those about the whole group
 	Merges    []Merge // at most MaxMerges
 	Undos     []Undo  // at most one for each partition
+	// Told has the last offset that a challenge has told in each of at most MaxMerges partitions. A client may still have it in a map.
+	Told []Merge
 	// Resumed says that a member has passed a challenge, or was seen by v0.5.0 to resume a whole partition at its committed offset.
 	Resumed bool
 	// ResumesAfter says that the last member that was seen to begin has done so one offset after the committed one.
@@ -93,6 +95,17 @@ func (m *Memory) Merged(merge Merge) {
 	}
 }
 
+// Tell notes the offset of a challenge, in place of the partition's former one.
+func (m *Memory) Tell(told Merge) {
+	if slices.Contains(m.Told, told) {
+		return
+	}
+	m.Told = slices.DeleteFunc(m.Told, func(t Merge) bool { return t.ID == told.ID && t.Topic == told.Topic && t.Partition == told.Partition })
+	if len(m.Told) < MaxMerges {
+		m.Told, m.changed = append(m.Told, told), true
+	}
+}
+
 // DropMerges removes the merges that match.
 func (m *Memory) DropMerges(match func(Merge) bool) {
 	before := len(m.Merges)
@@ -105,6 +118,7 @@ func (m *Memory) Emptied() {
 	m.Drop(func(k *Kept) bool { return k.Until == WhileMembers || k.Member != "" })
 	m.DropMerges(func(Merge) bool { return true })
 	m.DropUndos(func(Undo) bool { return true })
+	m.Told, m.changed = nil, m.changed || len(m.Told) > 0
 }
 
 // TakeChanged reports whether a method has changed the memory since the last call.
@@ -116,7 +130,7 @@ func (m *Memory) TakeChanged() bool {
 
 // IsZero reports whether there is nothing to store.
 func (m *Memory) IsZero() bool {
-	return m.State == Whole && m.FallBacks == 0 && len(m.Kept)+len(m.Merges) == 0 && !m.HasStarts()
+	return m.State == Whole && m.FallBacks == 0 && len(m.Kept)+len(m.Merges)+len(m.Told) == 0 && !m.HasStarts()
 }
 
 // HasStarts reports whether the memory has any fact about where members begin, for which the first stored format has no room.
@@ -124,13 +138,14 @@ func (m *Memory) HasStarts() bool { return m.Resumed || m.ResumesAfter || len(m.
 
 // Valid reports whether decoded values are within their bounds.
 func (m *Memory) Valid() bool {
-	return m.State <= BackedOff && m.FallBacks <= maxFallBacks && m.Pace.Interval >= 0 && m.Pace.Interval <= maxPatience && len(m.Merges) <= MaxMerges
+	return m.State <= BackedOff && m.FallBacks <= maxFallBacks && m.Pace.Interval >= 0 && m.Pace.Interval <= maxPatience &&
+		max(len(m.Merges), len(m.Told)) <= MaxMerges
 }
 
 // Clone returns a copy that shares no slice.
 func (m *Memory) Clone() Memory {
 	return Memory{
 		State: m.State, FallBacks: m.FallBacks, Pace: m.Pace, Kept: slices.Clone(m.Kept), Merges: slices.Clone(m.Merges),
-		Undos: slices.Clone(m.Undos), Resumed: m.Resumed, ResumesAfter: m.ResumesAfter,
+		Undos: slices.Clone(m.Undos), Told: slices.Clone(m.Told), Resumed: m.Resumed, ResumesAfter: m.ResumesAfter,
 	}
 }
