@@ -211,7 +211,9 @@ func (l *laneWorld) checkKept(h *numbered) {
 // number, it must soon be told to join again.
 func (l *laneWorld) stalled(h *numbered, since time.Duration) {
 	waits := !h.revoked && h.number >= h.of.known[h.topic] && (!h.inherited || l.w.now > max(since, l.faultsEnd))
-	if waits && since > l.cutEnd && !h.outOfStep() {
+	// The leader waits for no daemon that is gone. One that returns shows its old count until it has caught up, as if it were cut off.
+	returned := l.goneTo > 0 && since <= l.goneTo+l.w.ep.Setting.Session && h.of.daemon.tables != l.tables
+	if waits && since > l.cutEnd && !returned && !h.outOfStep() {
 		l.w.fail("stall: %s is assigned number %d, and was shown %d partitions before it joined", h.of, h.number, h.of.known[h.topic])
 	}
 }
