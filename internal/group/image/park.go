@@ -112,9 +112,12 @@ func (im *Group) Released(p *PartitionImage, k Park) bool {
 	return !im.ReadsWhole(p.Topic) && p.FreeIn(k.Range()) && !im.Undecided(p.Topic, p.Partition, k.Range())
 }
 
+// AssignsWhole reports whether the group has members, and is no range group.
+func (im *Group) AssignsWhole() bool { return !im.IsRange() && len(im.Members) > 0 }
+
 // ReadsWhole reports whether the members of a group that is no range group may read a topic, and so its parked records too.
 func (im *Group) ReadsWhole(topic string) bool {
-	if im.IsRange() || len(im.Members) == 0 {
+	if !im.AssignsWhole() {
 		return false
 	}
 	subscribed := im.Subscribed()

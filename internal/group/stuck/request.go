@@ -140,7 +140,7 @@ func parkChanges(g *kind.Group, pl *lanes.Planner, c *event.ChangePark, cause im
 
 func checkSkip(g *kind.Group, pi *image.PartitionImage, park image.Park, c *event.ChangePark) event.ChangeParkResult {
 	switch at := pi.Frontier.At(park.Slot).Offset; {
-	case !g.Image.Released(pi, park):
+	case !g.Image.Released(pi, park), g.Image.AssignsWhole() && (g.State == kind.StatePreparing || g.State == kind.StateCompleting): // a new member may read it
 		return event.ChangeParkResult{Code: image.RebalanceInProgress, Message: "has yet to be released by its member"}
 	case g.Image.Uncommitted(pi):
 		return refusePark("has no committed offset")
