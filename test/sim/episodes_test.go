@@ -42,6 +42,7 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"a transaction has the only commit of a rewind":       2682514001356798093,
 		"a map has the chosen offset after an election":       9885491408192352962,
 		"a key is skipped while a classic group rebalances":   2116637154608091776,
+		"a member dies just after lanes are switched off":     13064092703355826458,
 		"another client gets a partition under an old hold":   2045391121495322592,
 		"a new leader finds the hold of a dropped challenge":  6578154555885823508,
 		"a member resumes after a secured position":           4563012488876671226,

@@ -81,9 +81,10 @@ func (g *Group) HasFetched(clientID string) bool {
 	return false
 }
 
-// IsConnected reports whether a connection was open at the last look that may have fetched for a member.
-func (g *Group) IsConnected(memberID string) bool {
-	return slices.ContainsFunc(g.held, func(h *holding) bool { return h.member.id == memberID && h.connected })
+// IsConnected reports whether a look since a time has found a connection open that may have fetched for a member. The looks end when
+// lanes are switched off, so an older one proves nothing.
+func (g *Group) IsConnected(memberID string, since time.Duration) bool {
+	return g.foundAt >= since && slices.ContainsFunc(g.held, func(h *holding) bool { return h.member.id == memberID && h.connected })
 }
 
 // LastOwner returns the id of the member that was the last to hold a whole partition; "" if it has left, or is not known.

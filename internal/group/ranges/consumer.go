@@ -203,7 +203,7 @@ const longestPoll = 5 * time.Minute
 // isSilencedByMove reports whether a member of a group with lanes is alive, and may be silent only because its assignment has changed:
 // franz-go then sends no heartbeat until its poll ends. If it were removed, the record that keeps it busy would go round the group.
 func (g *Group) isSilencedByMove(mb *member) bool {
-	return g.lanes != nil && mb.assignedAt > 0 && g.Leader.Now < mb.assignedAt+longestPoll && g.Observed.IsConnected(mb.ID)
+	return g.lanes != nil && mb.assignedAt > 0 && g.Leader.Now < mb.assignedAt+longestPoll && g.Observed.IsConnected(mb.ID, g.Leader.Now-mb.Session)
 }
 
 // takeTimeout is for how long nothing is revoked from a member that has not reported its last grant. Lanes can move again at once, and a
