@@ -237,6 +237,9 @@ func (b *Book) mayBeLost(m *Mark) bool {
 
 // exceed takes an offset of the member above its mark, and reports whether that changes anything.
 func (b *Book) exceed(m *Mark, offset int64, via Via) (changed bool) {
+	if via == ByAnonymous && !m.stopped { // an owner that has got there, by a seek or under a lost mark, also fetches there
+		return false
+	}
 	m.refused = max(m.refused, offset)
 	switch {
 	case m.standing >= lost:
@@ -246,7 +249,7 @@ func (b *Book) exceed(m *Mark, offset int64, via Via) (changed bool) {
 		return true
 	// Some clients commit a revoked partition late, even under a new member id, or keep its offset in a map. That is no proof of a skip:
 	// a member that has sought forward also fetches there.
-	case !m.stopped && (via == ByAnonymous || via == ByCommit && offset <= m.former):
+	case via == ByCommit && offset <= m.former && !m.stopped:
 		return false
 	}
 	m.standing = breached
