@@ -43,6 +43,8 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"a map has the chosen offset after an election":       9885491408192352962,
 		"a key is skipped while a classic group rebalances":   2116637154608091776,
 		"a member dies just after lanes are switched off":     13064092703355826458,
+		"a former owner's transaction follows an election":    3108372172772754883,
+		"a split follows a change of the order at once":       11707474830239412650,
 		"another client gets a partition under an old hold":   2045391121495322592,
 		"a new leader finds the hold of a dropped challenge":  6578154555885823508,
 		"a member resumes after a secured position":           4563012488876671226,

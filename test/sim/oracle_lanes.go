@@ -68,6 +68,9 @@ func (l *laneWorld) followPartition(p *partition) {
 		if !v.mustMerge && !v.mayMerge && w.oracle.active && v.image != nil && !l.hasWorkers() {
 			w.fail("merged: %s is whole again, and the mode is %s", p, l.mode())
 		}
+		if v.image != nil && l.reordersUnlevelled() { // the new order makes the frontier even, and a split may come before any reader
+			meaning{part: p, slots: keyrange.Whole()}.forget(v.image.Frontier.LowWatermark().Offset)
+		}
 		w.stats.add(PartitionMerged)
 	case lanes > v.lanes:
 		w.stats.add(LaneHalved)
