@@ -32,6 +32,13 @@ type Book struct {
 type chapter struct {
 	marks  map[Place]*Mark
 	breach *Breach // the first that was not taken yet
+	// ended has the highest mark of the lanes that are gone, by [Place.partition]. Such a lane may come back under its old number.
+	ended map[Place]int64
+}
+
+// partition returns the place without its range and its order.
+func (p Place) partition() Place {
+	return Place{Topic: p.Topic, ID: p.ID, Lane: lane.Lane{Partition: p.Lane.Partition}}
 }
 
 // Breach is the proof that a member has skipped records.
@@ -62,14 +69,14 @@ func (b *Book) Follow(group string, grants iter.Seq[Grant], inherits bool, now t
 	b.follows++
 	c, first := b.groups[group], false
 	if c == nil {
-		c, first = &chapter{marks: make(map[Place]*Mark)}, true
+		c, first = &chapter{marks: make(map[Place]*Mark), ended: make(map[Place]int64)}, true
 		b.groups[group] = c
 	}
 	for g := range grants {
 		terms := func() Terms { return b.terms(group, g.Place) }
 		m, isNew := c.marks[g.Place], false
 		if m == nil {
-			m, isNew = &Mark{group: group, place: g.Place, since: now}, true
+			m, isNew = &Mark{group: group, place: g.Place, since: now, former: c.ended[g.Place.partition()]}, true
 			c.marks[g.Place] = m
 			b.byPlace[g.Place] = append(b.byPlace[g.Place], m)
 			if inherits || first { // former members have read the lane
@@ -103,6 +110,7 @@ func (b *Book) sweep(c *chapter) {
 		if m.seen == b.follows {
 			return false
 		}
+		c.ended[p.partition()] = max(c.ended[p.partition()], m.to)
 		b.byPlace[p] = slices.DeleteFunc(b.byPlace[p], func(other *Mark) bool { return other == m })
 		if len(b.byPlace[p]) == 0 {
 			delete(b.byPlace, p)

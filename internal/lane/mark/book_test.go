@@ -92,6 +92,11 @@ func TestWhatACommitOf700Means(t *testing.T) {
 			w.grant("g", "n", lane.Client{ID: "d", Host: "/h"})
 			w.grant("g", "m", reader.Client)
 		}, "dropped"},
+		"before a merge": {func(w *world) {
+			w.serve(Served, 500, 700)
+			w.Follow("g", slices.Values([]Grant(nil)), false, w.now)
+			w.grant("g", "m", reader.Client)
+		}, "dropped"},
 		"before the group was empty": {func(w *world) { w.Forget("g"); w.grant("g", "n", reader.Client) }, "dropped"},
 		"less to the former owner":   {func(w *world) { w.serve(Served, 500, 699); w.grant("g", "n", reader.Client) }, "breach"},
 		"to the former owner, and the member fetches there": {func(w *world) {
