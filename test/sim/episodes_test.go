@@ -45,6 +45,8 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"a member dies just after lanes are switched off":     13064092703355826458,
 		"a former owner's transaction follows an election":    3108372172772754883,
 		"a split follows a change of the order at once":       11707474830239412650,
+		"a map has a lane from before a merge":                13185080886714168924,
+		"a pause follows a quick replay":                      7260585779127858596,
 		"another client gets a partition under an old hold":   2045391121495322592,
 		"a new leader finds the hold of a dropped challenge":  6578154555885823508,
 		"a member resumes after a secured position":           4563012488876671226,

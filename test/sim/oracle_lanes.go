@@ -33,6 +33,13 @@ func (l *laneWorld) applied(rec image.Record, active bool) {
 		}
 	}
 	l.checkHonest()
+	if im := w.cluster.observer.Image().Group(groupName); im != nil && im.HoldsCommit() {
+		for _, m := range im.Reset.Marks { // a quick replay cannot be told from a stale offset, so a rebalance repeats it
+			if p := w.kafka.partition(m.Topic, m.Partition); p != nil && m.Stage == image.CommitHeld {
+				meaning{part: p, slots: keyrange.Whole()}.forget(m.To)
+			}
+		}
+	}
 	if im := w.oracle.image; im == nil || len(im.Meta.Members) == 0 { // as in Kafka, an empty group of another type begins anew
 		clear(w.oracle.handed)
 	}
