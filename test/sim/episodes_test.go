@@ -47,6 +47,7 @@ func TestRareEpisodesOfLanes(t *testing.T) {
 		"a split follows a change of the order at once":       11707474830239412650,
 		"a map has a lane from before a merge":                13185080886714168924,
 		"a pause follows a quick replay":                      7260585779127858596,
+		"a transaction stages a lane twice":                   16223765979246071117,
 		"another client gets a partition under an old hold":   2045391121495322592,
 		"a new leader finds the hold of a dropped challenge":  6578154555885823508,
 		"a member resumes after a secured position":           4563012488876671226,

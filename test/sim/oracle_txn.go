@@ -192,6 +192,9 @@ func (o *oracle) laterCommitWins(p *partition, counting []stagedCommit) {
 		case c.Form == image.CommitPlain:
 			want, exact, raised, p.view.committedAt = c.Position.Offset, true, nil, s.place
 		default:
+			if c.Verbatim { // as on Kafka, it replaces what was staged for its lane before
+				raised = slices.DeleteFunc(raised, func(e keyrange.CommitRange) bool { return e.Range == c.Entries[0].Range })
+			}
 			exact, raised = false, append(raised, c.Entries...)
 			want = p.beforeAdvances(c.Entries, want)
 			for i := 0; o.unfenced() && i < len(c.Entries); i++ { // as on Kafka, the later commit of a removed member wins
