@@ -32,9 +32,10 @@ func (w *world) subscribed(head string, primary, foreign func(int) string, parti
 
 // joinsByForeignKey adds two tables and their join.
 func (a *scaled) joinsByForeignKey(entries []keyed) {
-	for table, key := range map[string]func(int) string{"orders": orderKey, "names": nameKey} {
-		a.reads(table, by(key))
-		a.has(table, KeyValue, by(key))
+	keys := map[string]func(int) string{"orders": orderKey, "names": nameKey}
+	for _, table := range []string{"orders", "names"} { // the description puts further stores behind the first
+		a.reads(table, by(keys[table]))
+		a.has(table, KeyValue, by(keys[table]))
 	}
 	a.store(registrations, a.partitions, "delete", nil)
 	a.store(responses, a.partitions, "delete", nil)
