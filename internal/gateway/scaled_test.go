@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/gateway"
 	"github.com/coordinatord/coordinatord/internal/streams/fence"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
@@ -369,5 +371,31 @@ func TestTheTasksOfAGrownInputStopAtTheirLevel(t *testing.T) {
 		require.Greater(t, f.partitionsOf("orders")[2].LeaderEpoch, f.leaderEpoch+1000)
 		f.leaderEpoch = f.partitionsOf("orders")[3].LeaderEpoch
 		require.NoError(t, f.refusal("orders", 3))
+	})
+}
+
+// The daemon has not refreshed the topic since its growth, and the producer has.
+func TestNoTaskGetsAKeyThatAGrowthHasMoved(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, apps := newScaledStand(t)
+		apps.set(s.app("app", 2, "orders"))
+		keyIn := func(ofTwo, ofThree int32) string {
+			for n := 0; ; n++ {
+				if key := fmt.Sprint(n); fetch.KeyHash([]byte(key))%4 == ofTwo && fetch.KeyHash([]byte(key))%3 == ofThree {
+					return key
+				}
+			}
+		}
+		s.writeMany("orders", 0, 1, keyIn(0, 0), keyIn(1, 1))
+		require.Equal(t, []int64{0, 1}, recordOffsets(t, s.task("app", 2).fetch(at{"orders", 0, 0})["orders-0"]), "a stray key alone stops nothing")
+		_, err := kadm.NewClient(s.direct()).UpdatePartitions(t.Context(), 3, "orders")
+		require.NoError(t, err)
+		s.writeMany("orders", 0, 1, keyIn(1, 0))
+		for range 2 {
+			f := s.task("app", 2)
+			p := f.do(f.request(at{"orders", 0, 2})).Topics[0].Partitions[0]
+			require.Empty(t, p.RecordBatches)
+			require.Equal(t, kerr.NotLeaderForPartition.Code, p.ErrorCode)
+		}
 	})
 }

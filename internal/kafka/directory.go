@@ -105,6 +105,7 @@ type Directory struct {
 	lister       topicLister
 	configs      groupConfigs
 	viewWatch    viewWatch
+	sizeChecks   sync.Map         // of *sizeCheck, by the name of a scaled input
 	versionAddrs map[int32]string // the addresses of the brokers whose API versions were fetched; only run uses it
 
 	mu          sync.Mutex

@@ -39,7 +39,7 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 	}()
 	in := split.Input{
 		Records: resp.Records, Aborted: resp.Aborted, LogStart: max(resp.LogStart, r.logStart), Rule: l.key.Rule, Borrow: large.borrow,
-		MaxBatch: c.maxBatch,
+		MaxBatch: c.maxBatch, Partition: l.key.Partition,
 		TooLarge: func(base int64, crc uint32) bool { return c.refusals.tooLarge(&l.key, base, crc) },
 	}
 	if l.key.filtered() {
@@ -52,6 +52,9 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 		r.sizes.stored, r.sizes.plain = r.sizes.stored+int64(decoded.Stored), r.sizes.plain+int64(decoded.Plain)
 		r.sizes.batches, r.sizes.offsets = r.sizes.batches+int64(decoded.Batches), r.sizes.offsets+decoded.Next-decoded.First
 		r.sizes.largest, partial = max(r.sizes.largest, int64(decoded.Largest)), decoded.Partial
+		if decoded.Misplaced {
+			l.noteMisplaced()
+		}
 		if decoded.Next > next {
 			// Compaction may have left nothing between two batches.
 			ch := &chunk{first: max(min(decoded.First, next), in.LogStart), next: decoded.Next, epoch: decoded.Epoch, aborted: decoded.Aborted}
@@ -75,6 +78,23 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 		return
 	}
 	c.refusals.forget(&l.key, r.chunks[0].first, next)
+}
+
+func (l *logCache) noteMisplaced() {
+	l.mu.Lock() // keeps the times of two reads in order
+	defer l.mu.Unlock()
+	l.misplaced.Store(new(time.Now()))
+}
+
+// Misplaced returns when the cache has last met a key in the part's log that the default partitioner would put into another partition; the
+// zero time if it never has. That is before the part can have such a record.
+func (p *Part) Misplaced() time.Time {
+	if p.log != nil {
+		if at := p.log.misplaced.Load(); at != nil {
+			return *at
+		}
+	}
+	return time.Time{}
 }
 
 func codeOf(err error) int16 {

@@ -48,6 +48,8 @@ type logCache struct {
 	key   key
 	// events counts the reads and requests for bounds that have ended, and the resets. It is raised with mu held.
 	events atomic.Uint64
+	// misplaced is the result of [Part.Misplaced].
+	misplaced atomic.Pointer[time.Time]
 
 	mu         sync.Mutex
 	readers    []readers // by bucket

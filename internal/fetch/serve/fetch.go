@@ -95,6 +95,7 @@ func (c *Conn) serveFetch(h wire.Header, req *kmsg.FetchRequest, s *session.Sess
 		f.release()
 		return wire.Verdict{Resp: resp}, nil
 	}
+	f.stopAtGrowth()
 	f.endAtLevels()
 	f.readdressSubscriptions()
 	f.paceFenced()

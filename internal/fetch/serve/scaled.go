@@ -56,6 +56,22 @@ func (f *cachedFetch) scaledPart(part *cache.Part, t fetchTopic, target *Target,
 	}
 }
 
+// stopAtGrowth takes the records from the parts of a scaled input that has grown. A producer can learn of that before the daemon does, and
+// a task would process a key that has moved without its state.
+func (f *cachedFetch) stopAtGrowth() {
+	for i := 0; f.scope.App.Scaled() && i < len(f.parts); i++ {
+		p := &f.parts[i]
+		at := p.Misplaced()
+		if p.Size == 0 || at.IsZero() {
+			continue
+		}
+		if t := f.topics[f.cached[i].Topic]; t.scaled && f.cfg.Metadata.ConfirmInput(f.conn.service.ctx, t.view, at) != nil {
+			p.Records, p.Size, p.Code = nil, 0, codeNotLeader
+			f.fenced = true
+		}
+	}
+}
+
 // markBatches puts the mark into the leader epochs of the batches, from which a consumer takes the epoch of its position. The cache's own
 // batches are shared with other readers.
 func (f *cachedFetch) markBatches(part *cache.Part) {

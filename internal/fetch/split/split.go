@@ -30,6 +30,8 @@ type Input struct {
 	// LogStart leaves out the records below it: Kafka sends the batch whole in which the log starts.
 	LogStart int64
 	Rule     fetch.Rule
+	// Partition is the one that has the records, for [Chunk.Misplaced].
+	Partition int32
 	// MaxBatch is the most bytes of uncompressed records that a batch may have; 0: [MaxBatchBytes].
 	MaxBatch int
 	// Borrow returns an empty buffer with a capacity of at least size bytes, for a batch above [ScratchBytes]. Each call ends the use of
@@ -50,6 +52,8 @@ type Chunk struct {
 	Epoch int32
 	// Partial says that the chunk ends within a large batch.
 	Partial bool
+	// Misplaced says that the default partitioner would put a key into another of the rule's partitions, as after the topic has grown.
+	Misplaced bool
 	// Batches counts the batches that have ended in the chunk. Stored is their bytes in the record set, and Largest those of the largest.
 	Batches, Stored, Largest int
 	// Plain is the bytes of uncompressed records.
@@ -266,7 +270,11 @@ func (s *Splitter) hash(key []byte, offset int64) uint32 {
 	if s.in.Rule.Factor == 0 {
 		return keyrange.Slot(key, offset)
 	}
-	return uint32(s.in.Rule.Bucket(key, offset))
+	hash := fetch.KeyHash(key)
+	if hash >= 0 && uint32(hash)%uint32(s.in.Rule.Partitions) != uint32(s.in.Partition) {
+		s.chunk.Misplaced = true
+	}
+	return uint32(s.in.Rule.BucketOfHash(hash, offset))
 }
 
 // Bounds on the uncompressed records of one batch, in bytes.
