@@ -249,6 +249,13 @@ groups:
         annotations:
           summary: "The Kafka Streams application {{ $labels.group }} is down in the phase {{ $labels.phase }}: {{ or $labels.reason `see coordinatord groups describe` }}"
 
+      - alert: CoordinatordScaledAppUnchecked
+        expr: max by (job, group, reason) (coordinatord_streams_scale_unchecked) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scaled Kafka Streams application {{ $labels.group }} may give wrong results: {{ $labels.reason }}"
+
       - alert: CoordinatordScalingPaused
         expr: count by (job, group) (coordinatord_streams_scale_factor{phase=~"draining|cut|copied|shown"}) > 0
         for: 10m

@@ -13,6 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 )
 
@@ -73,6 +74,9 @@ func reportedOffsets(list []kmsg.TaskOffset) []tasks.Offset {
 // Group returns the group's name.
 func (h *StreamsHeartbeat) Group() string { return h.ev.Group }
 
+// Member returns the id that the member has chosen.
+func (h *StreamsHeartbeat) Member() string { return h.ev.MemberID }
+
 // Joins reports whether the member joins by this request.
 func (h *StreamsHeartbeat) Joins() bool { return h.ev.Epoch == event.EpochJoin }
 
@@ -89,6 +93,11 @@ func (h *StreamsHeartbeat) Topics() []string {
 
 // Configure sets the group's configs; nil: they are not known.
 func (h *StreamsHeartbeat) Configure(c *event.StreamsConfig) { h.ev.Config = c }
+
+// Describe lets the group ask for the member's description, which the first version cannot. sent is its answer, and may be nil.
+func (h *StreamsHeartbeat) Describe(sent *description.Description) {
+	h.ev.Describable, h.ev.Description = h.ev.Version > 0, sent
+}
 
 // Confirm sets [event.StreamsHeartbeat.Confirmed], with the partition counts that Kafka has answered.
 func (h *StreamsHeartbeat) Confirm(partitions map[string]int32) {

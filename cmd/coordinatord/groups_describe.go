@@ -122,6 +122,9 @@ func scalingLine(s *httpapi.Scaling) string {
 	if !s.Since.IsZero() {
 		line += " since " + s.Since.Format(time.RFC3339)
 	}
+	if s.Unchecked != "" && !s.Stopped {
+		line += "; " + s.Unchecked
+	}
 	if s.Note != "" {
 		line += "; " + s.Note
 	}

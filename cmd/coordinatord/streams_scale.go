@@ -52,7 +52,10 @@ pauses for the last step. A sub-topology that cannot be divided can keep its tas
 
 Begin with --dry-run. That lists all refusals, and the command with the flags
 that they ask for. After any failure, run the same command again. The first
-scaling makes a backup, and streams undo is the way back.`,
+scaling makes a backup, and streams undo is the way back.
+
+With the present factor and --topology, it checks a later release instead, best
+before its deploy.`,
 		Args: oneApplication,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			if err := f.check(); err != nil {
@@ -89,7 +92,7 @@ scaling makes a backup, and streams undo is the way back.`,
 	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize`: this repartition topic has no fixed size, and the default partitioner; "+
 		"NAME=keep: the sub-topology that reads it keeps its tasks. Can be repeated")
 	fs.StringArrayVar(&f.inputs, "input", nil, "`TOPIC=keep`: the sub-topology that reads this source topic keeps its tasks; TOPIC=resize: it does not, "+
-		"and if the application writes that topic, it does so with the default partitioner. Can be repeated")
+		"and the application writes that topic, if at all, with the default partitioner; in a new join its keys have the bytes of the serde. Can be repeated")
 	fs.StringVar(&f.topology, "topology", "", "`FILE` with the description of the topology, as from the JMX attribute topology-description or a log; "+
 		"needed unless the application sends it with group.protocol=streams")
 	fs.StringArrayVar(&f.request.Vouched.PerKey, "per-key", nil, "declare that the processors `NAME,...` use only the state of their record's key. Can be repeated")
@@ -198,12 +201,7 @@ func (a *app) printScaling(output format, r scaleReport) error {
 		return a.printJSON(r)
 	}
 	if r.Factor == r.PreviousFactor {
-		consent := ""
-		if r.AcceptsLate {
-			consent = " Its releases may have windows behind a repartition topic."
-		}
-		_, err := fmt.Fprintf(a.stdout, "%s has the factor %d already.%s\n", r.Application, r.Factor, consent+keptSentence(r.Inputs))
-		return err
+		return a.printUnscaled(r)
 	}
 	if err := errors.Join(a.printInputs(r.Inputs), a.printStores(r.Stores), a.printSubtopologies(r.Subtopologies)); err != nil {
 		return err
@@ -225,17 +223,41 @@ func (a *app) printScaling(output format, r scaleReport) error {
 		a.printList("Lasting effects", r.Irreversible)
 		summary = fmt.Sprintf("Expected pause: about %.0f s. Nothing has been changed.", float64(r.ExpectedPause)/1000)
 	}
+	_, err := fmt.Fprintf(a.stdout, "\n%s%s\n", summary, r.nextStep("To scale it"))
+	return err
+}
+
+// printUnscaled prints the report of a command with the present factor.
+func (a *app) printUnscaled(r scaleReport) error {
+	summary := fmt.Sprintf("%s has the factor %d already.", r.Application, r.Factor)
+	if r.AcceptsLate {
+		summary += " Its releases may have windows behind a repartition topic."
+	}
+	fmt.Fprintln(a.stdout, summary+keptSentence(r.Inputs))
+	a.printList("Note", r.Warnings)
+	if r.Release == nil {
+		return nil
+	}
+	a.printList("This release adds", r.Release.Additions)
+	summary = "The release is checked, and may run."
+	if !r.Executed {
+		summary = "Nothing has been changed."
+	}
+	_, err := fmt.Fprintf(a.stdout, "\n%s%s\n", summary, r.nextStep("To let it run"))
+	return err
+}
+
+// nextStep returns the lines with the command that would run the plan; "" if there is none.
+func (r *scaleReport) nextStep(purpose string) string {
 	switch {
 	case r.unfinished != "":
-		summary += "\nRead each refusal. This command lacks the flags that accept a loss or vouch for your code. Add each only if its refusal's condition holds:\n  " + r.unfinished
+		return "\nRead each refusal. This command lacks the flags that accept a loss or vouch for your code. Add each only if its refusal's condition holds:\n  " + r.unfinished
 	case r.Command == "":
+		return ""
 	case len(r.MissingFlags) > 0:
-		summary += "\nRead each refusal. If all their conditions hold, run:\n  " + r.Command
-	default:
-		summary += "\nTo scale it, run:\n  " + r.Command
+		return "\nRead each refusal. If all their conditions hold, run:\n  " + r.Command
 	}
-	_, err := fmt.Fprintf(a.stdout, "\n%s\n", summary)
-	return err
+	return "\n" + purpose + ", run:\n  " + r.Command
 }
 
 func (a *app) printStores(stores []mover.StoreReport) error {

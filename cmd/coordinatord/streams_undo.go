@@ -67,6 +67,8 @@ Begin with --dry-run. After any failure, run the same command again.`,
 	fs.StringArrayVar(&f.state.repartitions, "repartition", nil, "`NAME=resize` or NAME=keep for a repartition topic of a later release, if the command asks. Can be repeated")
 	fs.BoolVar(&f.state.move.AcceptExpired, "accept-expired-windows", false, "continue even if Kafka may have deleted open windows from a changelog")
 	fs.BoolVar(&f.state.move.AcceptMisplaced, "accept-misplaced-records", false, "continue even if the state of a key is split between tasks, or its records will miss it")
+	fs.StringArrayVar(&f.request.Lost, "accept-state-loss", nil, "continue even if the stores `NAME,...`, which have no changelog, lose entries. Can be repeated")
+	onlyOnCommandLine(cmd, "accept-state-loss")
 	onlyOnCommandLine(cmd, "rewind", "dry-run", "yes", "own-topic", "assume-wiped-disks", "store", "repartition", "accept-expired-windows", "accept-misplaced-records")
 	f.brokerFlags(cmd)
 	f.kafkaFlags(cmd)

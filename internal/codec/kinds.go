@@ -79,6 +79,8 @@ const (
 	KindPauseUpdate = 61 // begins, renews or ends the pause of a group
 	KindRetryUpdate = 64 // as KindParkUpdate, with the attempts of the policy for bad records
 	KindToldTrust   = 65 // as KindLaneTrustStarts, with the offsets that challenges have told
+
+	KindCheckedApp = 67 // as KindScaledApp, with the traits of the application's releases
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/group/event"
+	described "github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -19,6 +20,8 @@ import (
 //
 //   - A join drops it, and all members are asked until one has answered.
 //   - Once its sender has gone, the others are asked. It is shown again only if none is left, for the stopped application.
+//
+// The group of a scaled application judges the description of each member, and gets it with that member's next heartbeat.
 
 const (
 	maxDescriptionBytes  = 1 << 20
@@ -108,6 +111,32 @@ func (ds *descriptions) receive(msg *kmsg.StreamsGroupTopologyDescriptionUpdateR
 	if ds.get(d.group) != nil {
 		ds.put(d)
 	}
+}
+
+// inbox is the key under which a member's description waits for its heartbeat.
+func inbox(group, member string) string { return group + "\x00" + member }
+
+// keepForHeartbeat keeps a description for [descriptions.take].
+func (ds *descriptions) keepForHeartbeat(msg *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) {
+	d := &description{group: inbox(msg.Group, msg.MemberID), request: msg.AppendTo(nil)}
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if len(d.request) <= maxDescriptionBytes {
+		ds.put(d)
+	}
+}
+
+// take returns what a member has sent since the last call, or nil.
+func (ds *descriptions) take(group, member string) *described.Description {
+	ds.mu.Lock()
+	d := ds.get(inbox(group, member))
+	ds.drop(inbox(group, member))
+	ds.mu.Unlock()
+	var sent kmsg.StreamsGroupTopologyDescriptionUpdateRequest
+	if d == nil || sent.ReadFrom(d.request) != nil {
+		return nil
+	}
+	return described.FromUpdate(&sent)
 }
 
 // of returns the encoded description that holds for a described group; nil if none does.

@@ -44,6 +44,9 @@ func (l *Loop) Serve(c Call) {
 		l.prepareStreamsHeartbeat(r, q)
 	case *protocol.DescriptionUpdate:
 		l.descriptions.receive(q.Msg)
+		if l.HasApp(q.Msg.Group) {
+			l.descriptions.keepForHeartbeat(q.Msg)
+		}
 	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {

@@ -21,6 +21,9 @@ func (l *Loop) prepareStreamsHeartbeat(r *Request, h *protocol.StreamsHeartbeat)
 		return
 	}
 	h.Configure(l.cfg.StreamsConfig(name, h.Joins()))
+	if l.HasApp(name) && l.cfg.Group.Reached(version.V2) {
+		h.Describe(l.descriptions.take(name, h.Member()))
+	}
 	r.Request = &streamsHeartbeat{h, l}
 	if _, unready := l.unready.Load(name); h.Leaves() || !unready && !h.Joins() {
 		return
@@ -50,7 +53,8 @@ func (h *streamsHeartbeat) Answer(res event.Result) kmsg.Response {
 		h.loop.noteReadiness(h.Group(), !r.NotReady)
 	}
 	// A daemon of v0.5.0 would not take the member's answer.
-	resp.TopologyDescriptionRequired = h.loop.descriptions.heard(h.Group(), r.MemberID, h.Joins(), h.Leaves()) && h.loop.cfg.Group.Reached(version.V2)
+	wanted := h.loop.descriptions.heard(h.Group(), r.MemberID, h.Joins(), h.Leaves()) || r.WantsDescription
+	resp.TopologyDescriptionRequired = wanted && h.loop.cfg.Group.Reached(version.V2)
 	return resp
 }
 

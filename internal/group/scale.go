@@ -94,9 +94,9 @@ func (m *Machine) checkOwnGroup(im *image.Group, next *scale.App) error {
 	if err := k.CheckScaling(next); err != nil {
 		return err
 	}
-	divides := next.Target != next.Factor // otherwise only the client ids change
+	divides := next.Target != next.Factor // otherwise the leader lists new sources afterwards
 	for _, topic := range im.Subscribed().Topics() {
-		if next.Input(topic) == nil && (divides || !next.ReadsWhole(topic)) {
+		if next.Input(topic) == nil && divides {
 			return scale.Refusef("the application also reads %q, which the scaling does not cover", topic)
 		}
 	}

@@ -28,7 +28,7 @@ var pureBesideGroup = []string{
 	"internal/codec", "internal/codec/consumerproto", "internal/codec/servername", "internal/codec/streamsproto", "internal/codec/topicname",
 	"internal/fetch", "internal/fetch/summary",
 	"internal/home", "internal/home/handover", "internal/plant", "internal/position", "internal/view",
-	"internal/streams/fence", "internal/streams/fkjoin", "internal/streams/parts", "internal/streams/scale",
+	"internal/streams/description", "internal/streams/fence", "internal/streams/fkjoin", "internal/streams/parts", "internal/streams/release", "internal/streams/scale",
 	"internal/streams/tasks", "internal/streams/topology",
 }
 
@@ -52,6 +52,8 @@ var pureImportsOf = map[string][]string{
 	"internal/codec/consumerproto": {"encoding/base64", "encoding/hex"},
 	"internal/codec/servername":    {"regexp"},
 	"internal/codec/streamsproto":  {"github.com/twmb/franz-go/pkg/kmsg"},
+	"internal/streams/description": {"html", "regexp", "unicode/utf16", "github.com/twmb/franz-go/pkg/kmsg"},
+	"internal/streams/release":     {"regexp"},
 	"internal/streams/scale":       {"regexp"},
 	"internal/auth/acl":            {"github.com/twmb/franz-go/pkg/kmsg"},
 	"internal/lane/order":          {"unicode/utf8"},

@@ -24,7 +24,6 @@ func (cn *Conn) CreateInternalTopics(clientID string, topics []kmsg.CreateTopics
 	if err != nil {
 		return unreachable, nil //nolint:nilerr // The next heartbeat tries again.
 	}
-	cn.warnOfWindows(clientID, topics)
 	req := &kmsg.CreateTopicsRequest{Version: version, Topics: topics, TimeoutMillis: createTimeoutMillis}
 	var denied, failed []string
 	for _, req.ValidateOnly = range []bool{true, false} {

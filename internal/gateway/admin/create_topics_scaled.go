@@ -12,8 +12,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// CreateTopics creates and updates views. It also refuses the changelogs of a scaled application's release whose windows need consent.
-// With the classic protocol nothing else shows them before they drop records.
+// CreateTopics creates and updates views. It also shows the leader the new changelogs of a scaled application, since with the classic protocol
+// nothing else shows a release's stores and windows.
 func (cn *Conn) CreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
 	app := cn.cfg.Catalog.ScopeOf(h.ClientID).App
 	if !app.Scaled() {
@@ -24,17 +24,15 @@ func (cn *Conn) CreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.CreateTopicsRequest)
-	for _, t := range uncheckedWindows(app, req.Topics) {
-		switch needed, err := cn.needsConsent(h.ClientID, app, t); {
-		case err != nil:
-			return wire.Verdict{}, err
-		case needed:
-			reason := app.LateRecords(t.Topic)
-			cn.cfg.Log.Warn("a release of a scaled application cannot start", zap.String("group", app.Name), zap.String("reason", reason))
-			return wire.Verdict{Resp: refusedByPolicy(req, reason)}, nil
-		}
+	switch err := cn.announceChangelogs(h.ClientID, app, req); {
+	case errors.Is(err, scale.ErrWaiting):
+		return wire.Verdict{Resp: withoutCreating(req, 0, nil)}, nil
+	case errors.Is(err, scale.ErrRefused):
+		cn.cfg.Log.Warn("a release of a scaled application cannot start", zap.String("group", app.Name), zap.Error(err))
+		return wire.Verdict{Resp: withoutCreating(req, kerr.PolicyViolation.Code, new(err.Error()))}, nil
+	case err != nil: // the connection closes, and the client tries again
+		return wire.Verdict{}, err
 	}
-	cn.warnOfWindows(h.ClientID, req.Topics)
 	if !restoreSizes(app, req.Topics) {
 		return cn.viewCreateTopics(h, body)
 	}
@@ -53,61 +51,53 @@ func restoreSizes(app *scale.App, topics []kmsg.CreateTopicsRequestTopic) (chang
 	return changed
 }
 
-func uncheckedWindows(app *scale.App, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsRequestTopic {
+// announceChangelogs sends a [scale.Change] for each new changelog. Windows come first, so that a release that waits leaves no other trait.
+func (cn *Conn) announceChangelogs(clientID string, app *scale.App, req *kmsg.CreateTopicsRequest) error {
+	if cn.cfg.ScaleAdmin == nil || req.ValidateOnly {
+		return nil
+	}
 	windows := func(c kmsg.CreateTopicsRequestTopicConfig) bool {
 		return c.Value != nil && scale.KeepsWindows(c.Name, *c.Value)
 	}
-	return slices.DeleteFunc(slices.Clone(topics), func(t kmsg.CreateTopicsRequestTopic) bool {
-		return !app.Unchecked(t.Topic) || !slices.ContainsFunc(t.Configs, windows)
-	})
-}
-
-// needsConsent asks the controller for a repartition topic with the store's name. A broker may not know it yet, since the group leader
-// has only just created it.
-func (cn *Conn) needsConsent(clientID string, app *scale.App, t kmsg.CreateTopicsRequestTopic) (bool, error) {
-	if !app.DividesOnlyPartition() || cn.cfg.ScaleAdmin == nil {
-		return false, nil
-	}
-	changelog := t.Topic
-	for _, name := range scale.NamedAfter(changelog) {
-		t.Topic = name
-		switch refused, err := cn.validateName(clientID, &t); {
+	var changes []*scale.Change
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		if !app.IsNewChangelog(t.Topic) {
+			continue
+		}
+		// Any client can take an id in the scope. One that may not create the topic must not stop the application.
+		switch refused, err := cn.validateName(clientID, new(*t)); {
 		case err != nil:
-			return false, err
-		case refused != nil && refused.code == kerr.TopicAlreadyExists.Code:
-			return cn.leaderRefuses(clientID, app.Name, changelog)
+			return err
+		case refused != nil && refused.code == kerr.TopicAuthorizationFailed.Code:
+			continue
+		}
+		switch c := (&scale.Change{Name: app.Name, Renew: true, Creates: t.Topic, Client: clientID}); {
+		case slices.ContainsFunc(t.Configs, windows):
+			c.Windows = t.Topic
+			changes = slices.Insert(changes, 0, c)
+		default:
+			changes = append(changes, c)
 		}
 	}
-	return false, nil
-}
-
-// leaderRefuses leaves the decision to the leader, which has the newest consent, and raises the alert. An error closes the connection, and
-// the client tries again.
-func (cn *Conn) leaderRefuses(clientID, app, changelog string) (bool, error) {
 	ctx, cancel := cn.upstream.WithTimeout(scaleTimeout)
 	defer cancel()
-	err := cn.cfg.ScaleAdmin.ChangeScale(ctx, &scale.Change{Name: app, Renew: true, Windows: changelog}, cn.upstream.ClientName(clientID))
-	if errors.Is(err, scale.ErrRefused) {
-		return true, nil
+	for _, c := range changes {
+		if err := cn.cfg.ScaleAdmin.ChangeScale(ctx, c, cn.upstream.ClientName(clientID)); err != nil {
+			return err
+		}
 	}
-	return false, err
+	return nil
 }
 
-// warnOfWindows logs the windows that a scaled application creates without consent.
-func (cn *Conn) warnOfWindows(clientID string, topics []kmsg.CreateTopicsRequestTopic) {
-	app := cn.cfg.Catalog.ScopeOf(clientID).App
-	for _, t := range uncheckedWindows(app, topics) {
-		cn.cfg.Log.Warn("a scaled application has new windows; behind a repartition topic they drop records of a backlog as late: see docs/guides/streams-scale.md",
-			zap.String("group", app.Name), zap.String("changelog", t.Topic))
-	}
-}
-
-func refusedByPolicy(req *kmsg.CreateTopicsRequest, reason string) kmsg.Response {
+// withoutCreating returns a response with one outcome for all topics.
+func withoutCreating(req *kmsg.CreateTopicsRequest, code int16, message *string) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	for i := range req.Topics {
 		t := kmsg.NewCreateTopicsResponseTopic()
-		t.Topic = req.Topics[i].Topic
-		t.ErrorCode, t.ErrorMessage = kerr.PolicyViolation.Code, &reason
+		t.Topic, t.NumPartitions = req.Topics[i].Topic, req.Topics[i].NumPartitions
+		t.ErrorCode, t.ErrorMessage = code, message
+		t.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // the Java client fails on null after a success
 		resp.Topics = append(resp.Topics, t)
 	}
 	return resp

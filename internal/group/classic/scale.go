@@ -52,8 +52,8 @@ func (g *Group) pauseReason() string {
 		return "the daemons are learning of its new sources"
 	default:
 		var s scale.Group
-		inputs := g.describeSources(&s)
-		return cmp.Or(g.Leader.Durable.Withheld(app, inputs), s.Withheld, g.refusal.reason(g))
+		inputs := g.describeRelease(&s)
+		return cmp.Or(g.Leader.Durable.Withheld(app, inputs), s.Withheld)
 	}
 	return ""
 }
@@ -208,41 +208,11 @@ func assignedCounts(members []image.MemberImage) map[string]int32 {
 	return counts
 }
 
-// A refusal of an assignment pauses the group, since its leader would only repeat it. The next Raft leader asks once more.
-type refusal struct {
-	why, leader string
-	app         *scale.App
-}
-
-// reason returns "" once that member has gone, as in a rollback, or the record has changed.
-func (r refusal) reason(g *Group) string {
-	if g.ByID[r.leader] == nil || r.app != g.Leader.Durable.App(g.Name) {
-		return ""
-	}
-	return r.why
-}
-
-// refuseMisaligned returns the zero value unless [scale.App.Misaligned] holds for a sub-topology of an assignment.
-func (g *Group) refuseMisaligned(members []image.MemberImage) refusal {
-	app := g.Leader.Durable.App(g.Name)
-	if !app.Scaled() || !app.Parted {
-		return refusal{}
-	}
-	counts := assignedCounts(members)
-	for i := range members {
-		inputs := consumerproto.StreamsInputs(members[i].Assignment)
-		for _, id := range slices.Sorted(maps.Keys(inputs)) {
-			if why := app.Misaligned(inputs[id], counts); why != "" {
-				return refusal{why, g.leaderID, app}
-			}
-		}
-	}
-	return refusal{}
-}
-
 // DescribeScaling adds whether members have assigned or suspended tasks, and returns the inputs that need the factor.
 func (g *Group) DescribeScaling(s *scale.Group) []string {
-	s.Withheld = g.refusal.reason(g)
+	if leader := g.ByID[g.leaderID]; g.State == kind.StateCompleting && leader != nil {
+		s.Assigning = scale.Assigner{Member: leader.ID, ClientID: leader.Client.ID, Generation: g.Generation}
+	}
 	for _, mb := range g.Members {
 		if g.State == kind.StateStable && !s.Assigned {
 			sets, _ := consumerproto.ReadAssignment(mb.assignment)
@@ -252,7 +222,7 @@ func (g *Group) DescribeScaling(s *scale.Group) []string {
 			s.Undrained = fmt.Sprintf("the member %q has not closed its tasks", mb.ID)
 		}
 	}
-	return g.describeSources(s)
+	return g.describeRelease(s)
 }
 
 // CheckScaling returns why the group forbids its application's next record.

@@ -67,9 +67,9 @@ func (g *Group) assign(given []image.Assignment) {
 			images[i].Assignment = slices.Clone(a.Bytes)
 		}
 	}
-	g.refusal = g.refuseMisaligned(images)
+	g.refusal = g.refuseRelease(images)
 	doubt := g.doubtMissingSources(images)
-	if why := cmp.Or(g.refusal.why, g.miscounted(images), doubt); why != "" {
+	if why := cmp.Or(g.refusal.why, g.lacksChangelogs(), g.miscounted(images), doubt); why != "" {
 		g.Leader.Notice(event.Notice{Kind: event.TasksWithheld, Group: g.Name, Generation: g.Generation, Member: g.leaderID, Reason: why})
 		g.prepare(why)
 		return

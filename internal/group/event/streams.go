@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -49,6 +50,9 @@ type StreamsHeartbeat struct {
 	EndOffsets []tasks.Offset // TaskEndOffsets, in any order
 	Shutdown   bool           // ShutdownApplication
 
+	// Describable says that the member can be asked for its description. Description is the one that it has sent since its last heartbeat.
+	Describable bool
+	Description *description.Description
 	// Config is nil while the group's configs are not known, as after an election with Kafka away. The last known ones then apply.
 	Config *StreamsConfig
 	// Confirmed says that Kafka has just answered for all topics of the topology, and that the TopicSeen events for those that differ
@@ -116,6 +120,8 @@ type StreamsHeartbeatResult struct {
 	// NotReady says that the topology does not fit the topics of the image. The group's next
 	// heartbeats should be Confirmed.
 	NotReady bool
+	// WantsDescription says that the member is to send the description of its topology.
+	WantsDescription bool
 	// Missing has the internal topics to be created, beside the status MissingInternalTopics.
 	Missing []topology.InternalTopic
 }

@@ -32,7 +32,10 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *Home:
 		return appendHomeRecord(dst, r)
 	case *ScaledApp:
-		return appendScaledApp(append(dst, codec.Format, codec.KindScaledApp), r)
+		if r.Releases.IsZero() {
+			return appendScaledApp(append(dst, codec.Format, codec.KindScaledApp), r)
+		}
+		return appendReleases(appendScaledApp(append(dst, codec.Format, codec.KindCheckedApp), r), r.Releases)
 	case *Link:
 		return appendLink(append(dst, codec.Format, codec.KindLink), r)
 	case *OffsetAdopt:
@@ -190,6 +193,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readMarkedHome(&r)
 	case codec.KindScaledApp:
 		rec = readScaledApp(&r)
+	case codec.KindCheckedApp:
+		rec = readCheckedApp(&r)
 	case codec.KindLink:
 		rec = readLink(&r)
 	case codec.KindOffsetAdopt:

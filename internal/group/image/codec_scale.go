@@ -159,3 +159,32 @@ func readScaledApp(r *reader) *ScaledApp {
 	}
 	return &ScaledApp{Previous: previous, App: a}
 }
+
+func appendReleases(dst []byte, r scale.Releases) []byte {
+	dst = appendTraits(appendTraits(dst, r.Checked), r.Unchecked)
+	return codec.AppendVarint(codec.AppendString(appendFlag(dst, r.Described), r.RefusedBy), int64(r.RefusedIn))
+}
+
+func appendTraits(dst []byte, traits scale.Traits) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(traits)))
+	for _, t := range traits {
+		dst = appendStrings(codec.AppendString(append(dst, byte(t.Kind)), t.Name), t.Topics)
+	}
+	return dst
+}
+
+func readTraits(r *reader) (traits scale.Traits) {
+	for range r.Count(3) {
+		traits = append(traits, scale.Trait{Kind: scale.TraitKind(r.Byte()), Name: string(r.Raw()), Topics: r.strings()})
+	}
+	return traits
+}
+
+func readCheckedApp(r *reader) *ScaledApp {
+	a := readScaledApp(r)
+	a.Releases = scale.Releases{Checked: readTraits(r), Unchecked: readTraits(r), Described: r.flag(), RefusedBy: string(r.Raw()), RefusedIn: r.Int32()}
+	if a.Releases.IsZero() || a.Validate() != nil {
+		r.Fail(codec.ErrRange)
+	}
+	return a
+}

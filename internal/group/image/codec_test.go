@@ -17,6 +17,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/codec"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -107,6 +108,13 @@ func samples() map[string]Record {
 	ordered := scaledAppSample()
 	ordered.Inputs[0].Ordered = true
 	all["scaled_app_ordered"] = ordered
+	checked := scaledAppSample()
+	checked.Refused = "billing-hourly-changelog"
+	checked.Releases = scale.Releases{
+		Checked:   scale.Traits{{Kind: scale.Reads, Name: "orders"}, {Kind: scale.Joins, Topics: []string{"names", "orders"}}},
+		Unchecked: scale.Traits{{Kind: scale.Stores, Name: "billing-sums-changelog"}}, Described: true, RefusedBy: "member", RefusedIn: 7,
+	}
+	all["scaled_app_checked"] = checked
 	all["home"] = homeSample()
 	marked := homeSample()
 	marked.Mark = 1764442700000123456

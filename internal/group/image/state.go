@@ -58,6 +58,14 @@ func (st *State) Groups() []*Group { return st.order }
 // Topic returns the topic of this name, or nil if no TopicUpsert has stored it and no group has offsets of it.
 func (st *State) Topic(name string) *Topic { return st.topics[name] }
 
+// PartitionsOf returns the size of a topic; 0 if it does not exist.
+func (st *State) PartitionsOf(name string) int32 {
+	if t := st.Topic(name); t.Exists() {
+		return t.Partitions
+	}
+	return 0
+}
+
 // TopicChanges grows with each record about topics.
 func (st *State) TopicChanges() uint64 { return st.topicChanges }
 
@@ -181,6 +189,9 @@ func (st *State) Hash() uint64 {
 	}
 	for _, a := range st.apps {
 		h.bytes(appendScaledApp(nil, &ScaledApp{App: a}))
+		if !a.Releases.IsZero() {
+			h.bytes(appendReleases(nil, a.Releases))
+		}
 	}
 	for _, name := range st.HomeNames() {
 		h.bytes(appendHome(nil, st.homes[name]))

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/kind"
+	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -28,6 +29,9 @@ type Group struct {
 	resolved     *resolution   // nil: the topology is not resolved yet
 	unreadySince time.Duration // when the topology stopped fitting its topics, or the first member joined
 	logged       string        // the detail of the last status that was logged
+
+	sent      []*description.Description // the different answers of the members; see [inquiry]
+	inquiring bool                       // the answer of a member is due
 
 	config *event.StreamsConfig // from the last heartbeat that had one
 	delay  kind.Deadline        // the end of the initial rebalance delay

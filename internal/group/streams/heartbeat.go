@@ -61,6 +61,7 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 		away.Away = true
 		setTasks(&away, away.Assigned, tasks.Roles{})
 		g.put(&away)
+		g.collectDescriptions()
 		g.endShutdown()
 	case h.Epoch > 0 && !h.Shutdown && (g.lacksProgress(mb, h) || g.lacksRevocation(mb, h)):
 		mb.heard, mb.askAt = true, g.Leader.Now+repeatAfter // a client repeats its tasks and task offsets after any error
@@ -105,6 +106,7 @@ func (g *Group) joinOrRenew(h *event.StreamsHeartbeat, mb *member) {
 		reason = "the settings of " + h.MemberID + " have changed"
 	}
 	mb = g.put(&to)
+	g.inquire(mb, h)
 	if g.noteProgress(mb, h) && reason == "" {
 		reason = "a warm-up task of " + h.MemberID + " is done"
 	}
@@ -152,7 +154,7 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	resolved := g.resolve()
 	r := &event.StreamsHeartbeatResult{
 		MemberID: mb.ID, Epoch: m.Epoch, TaskOffsetInterval: timing.TaskOffsetInterval, AcceptableLag: g.state.Settings.AcceptableLag,
-		EndpointEpoch: g.state.EndpointEpoch, NotReady: !resolved.ready(),
+		EndpointEpoch: g.state.EndpointEpoch, NotReady: !resolved.ready(), WantsDescription: mb.inquiry.due(),
 	}
 	// Unlike Kafka, the lists are also sent whenever the member reports other tasks: it has missed a response.
 	if h.Epoch == event.EpochJoin || mb.Resend || !before.SameAssigned(m) || h.Owned != nil && !h.Owned.Equal(m.Assigned) && !plant.LostAssignment {
@@ -178,9 +180,9 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	if r.NotReady {
 		eager = g.Leader.Now < g.unreadySince+eagerFor
 	}
-	r.Interval = kind.Interval(timing.HeartbeatInterval, g.Leader.Config.Streams.RebalanceInterval, eager)
+	r.Interval = kind.Interval(timing.HeartbeatInterval, g.Leader.Config.Streams.RebalanceInterval, eager || r.WantsDescription)
 	if plan := resolved.plan; plan != nil && (h.Confirmed || !r.NotReady) {
-		if !resolved.app.Paused() { // their sizes are about to change
+		if !resolved.app.Paused() && !g.awaitsDescription() { // their sizes may yet change
 			r.Missing = plan.Create
 		}
 		if plan.Status == topology.MissingSourceTopics {

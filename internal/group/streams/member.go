@@ -19,6 +19,7 @@ type member struct {
 	repeatAt time.Duration // see repeatAfter; 0: no repetition is due
 	askAt    time.Duration // while it revokes tasks: when it is asked for a report
 	heard    bool          // this leader has the member's task offsets, or has asked for them
+	inquiry  inquiry
 }
 
 // add adds a member to the member list and the indexes, and arms its deadlines if they are not running.
@@ -160,6 +161,7 @@ func changesAssignment(before, to *image.StreamsMember) bool {
 
 // afterLeaves raises the group epoch for the members that have left.
 func (g *Group) afterLeaves() {
+	g.collectDescriptions()
 	g.RaiseEpoch("a member has left")
 	g.SettleIfEmpty()
 	if len(g.Members) == 0 {

@@ -19,9 +19,10 @@ type resolution struct {
 	app        *scale.App // nil: the application has no record of a scaling
 	scaled     []string   // the inputs that need its factor, sorted
 	withheld   string     // see [image.State.Withheld]
-	unaccepted bool       // withheld is about the release: its windows need consent, or it joins topics of different factors
+	unaccepted bool       // withheld is about the release: it has a risky addition, or it joins topics of different factors
 	byOperator bool       // the group is paused
 
+	verdict    scale.Verdict          // on the release, if the application is scaled
 	newSources map[string]scale.Input // see [scale.Group.NewSources]
 	kept       []bool                 // parallel to the sub-topologies; nil if the record has no parts
 }
@@ -36,12 +37,7 @@ func layoutOf(r *kind.LeaderState, topic string) string {
 }
 
 // partitionCount returns 0 for a topic that does not exist.
-func partitionCount(r *kind.LeaderState, topic string) int32 {
-	if t := r.Durable.Topic(topic); t.Exists() {
-		return t.Partitions
-	}
-	return 0
-}
+func partitionCount(r *kind.LeaderState, topic string) int32 { return r.Durable.PartitionsOf(topic) }
 
 func (g *Group) setTopology(t *topology.Topology) {
 	g.topology = t
@@ -69,6 +65,7 @@ func (g *Group) resolve() *resolution {
 		return g.resolved
 	}
 	r := resolveFor(g.Leader, app, g.topology)
+	g.judge(r)
 	r.byOperator = g.Image.IsPaused()
 	_, _ = layouts.Write([]byte(r.stage()))
 	r.hash = topics + layouts.Sum64()

@@ -37,7 +37,7 @@ func resolveFor(r *kind.LeaderState, app *scale.App, t *topology.Topology) *reso
 	}
 	sources := t.Sources()
 	isNew := func(name string) bool { return app.Input(name) == nil && !slices.Contains(sources, name) }
-	if hasParts(r, app, t) {
+	if hasParts(app, t) {
 		return resolveWith(r, app, t, slices.DeleteFunc(t.Inputs(), isNew))
 	}
 	// The sizes that new repartition topics must be shown with follow from the other topics.
@@ -77,7 +77,7 @@ func shownTopic(r *kind.LeaderState, app *scale.App, name string, scaled []strin
 // resolveWith resolves a topology of which the inputs in scaled, which is sorted, need the factor.
 func resolveWith(r *kind.LeaderState, app *scale.App, t *topology.Topology, scaled []string) *resolution {
 	res := &resolution{app: app, scaled: scaled, withheld: r.Durable.Withheld(app, scaled)}
-	if hasParts(r, app, t) {
+	if hasParts(app, t) {
 		res.resolveParts(r, t)
 	} else {
 		res.plan, res.refusal = t.Resolve(func(name string) topology.Topic { return shownTopic(r, app, name, scaled) })
@@ -87,11 +87,6 @@ func resolveWith(r *kind.LeaderState, app *scale.App, t *topology.Topology, scal
 	}
 	if res.plan != nil && res.withheld != "" && slices.ContainsFunc(t.Sources(), func(name string) bool { return r.Durable.Unfit(app, name) }) {
 		res.plan.Create = nil // their sizes are about to change
-	}
-	if changelog := lateWindows(r, app, t, res.plan); changelog != "" {
-		res.withheld = app.LateRecords(changelog)
-		res.unaccepted = true
-		res.plan.Create = nil
 	}
 	for i := 0; res.plan != nil && i < len(res.plan.Create); i++ {
 		missing := &res.plan.Create[i]
@@ -104,9 +99,8 @@ func resolveWith(r *kind.LeaderState, app *scale.App, t *topology.Topology, scal
 	return res
 }
 
-func hasParts(r *kind.LeaderState, app *scale.App, t *topology.Topology) bool {
-	found := func(name string) topology.Topic { return topology.Topic{Partitions: partitionCount(r, name)} }
-	return app.Scaled() && (app.Parted || parts.Begins(app, t, found))
+func hasParts(app *scale.App, t *topology.Topology) bool {
+	return app.Scaled() && (app.Parted || parts.Begins(app, t))
 }
 
 // resolveParts sets the plan of an application whose sub-topologies have factors of their own.
@@ -119,47 +113,6 @@ func (r *resolution) resolveParts(leader *kind.LeaderState, t *topology.Topology
 		r.withheld = sized.Conflict
 		r.unaccepted = true
 	}
-}
-
-// followsDivided reports whether a sub-topology may get records from tasks that a scaling has multiplied.
-func followsDivided(app *scale.App, t *topology.Topology, sub *topology.Subtopology) bool {
-	return !app.Parted || slices.ContainsFunc(t.Upstream(sub), func(writer *topology.Subtopology) bool {
-		return slices.ContainsFunc(writer.Inputs(), func(name string) bool {
-			in := app.Input(name)
-			return !app.ReadsWhole(name) || in != nil && in.Kept == 0
-		})
-	})
-}
-
-// followsNewOnlyPartition reports whether a sub-topology gets records from a source of one partition that the plan divides. The record lists
-// such a source only once the changelogs exist.
-func followsNewOnlyPartition(r *kind.LeaderState, app *scale.App, t *topology.Topology, sub *topology.Subtopology, plan *topology.Plan) bool {
-	return slices.ContainsFunc(t.Upstream(sub), func(writer *topology.Subtopology) bool {
-		return slices.ContainsFunc(writer.Sources, func(name string) bool {
-			return app.Input(name) == nil && partitionCount(r, name) == 1 && plan.Partitions[name] > 1
-		})
-	})
-}
-
-// lateWindows returns a missing changelog that needs an operator's consent, or "". The plan may be nil.
-func lateWindows(r *kind.LeaderState, app *scale.App, t *topology.Topology, plan *topology.Plan) string {
-	if plan == nil || !app.Scaled() {
-		return ""
-	}
-	for i := range t.Subtopologies {
-		sub := &t.Subtopologies[i]
-		for _, log := range sub.Changelogs {
-			windows := slices.ContainsFunc(log.Configs, func(c topology.Config) bool { return scale.KeepsWindows(c.Key, c.Value) })
-			feeds := func(source topology.InternalTopic) bool {
-				return len(sub.Sources) == 0 || slices.Contains(scale.NamedAfter(log.Name), source.Name)
-			}
-			if windows && app.Unchecked(log.Name) && partitionCount(r, log.Name) == 0 && slices.ContainsFunc(sub.RepartitionSources, feeds) &&
-				(app.DividesOnlyPartition() && followsDivided(app, t, sub) || followsNewOnlyPartition(r, app, t, sub, plan)) {
-				return log.Name
-			}
-		}
-	}
-	return ""
 }
 
 // paused reports whether no task may be active.
@@ -276,6 +229,7 @@ func (g *Group) releaseAway() {
 // DescribeScaling adds the state that is not in the image, and returns the inputs that need the factor.
 func (g *Group) DescribeScaling(s *scale.Group) []string {
 	if len(g.Members) == 0 {
+		g.describeStopped(s)
 		return nil
 	}
 	if s.Undrained == "" && slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.state.MayProcess() }) {
@@ -293,13 +247,11 @@ func (g *Group) DescribeScaling(s *scale.Group) []string {
 		}
 	}
 	s.NewSources = r.newSources
-	if r.unaccepted {
-		s.Withheld = r.withheld
-	}
+	mayRun := g.describeRelease(s, r)
 	if r.preparing() && !r.paused() && g.present > 0 {
 		s.ColdTasks = g.coldTasks(r)
 	}
-	if !r.ready() { // a new input may still be replaced by one that fits
+	if !r.ready() || !mayRun { // a new input may still be kept, or replaced by one that fits
 		return slices.DeleteFunc(slices.Clone(r.scaled), func(name string) bool { return r.app.Input(name) == nil })
 	}
 	return r.scaled

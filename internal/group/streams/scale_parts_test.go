@@ -90,6 +90,7 @@ func TestANewSourceThatIsJoinedWithAFixedSizeIsKept(t *testing.T) {
 	sub.RepartitionSources[0].Partitions = 2
 	sub.Copartitions = []topology.Copartition{{Sources: []int16{0}, RepartitionSources: []int16{0}}}
 	a := w.thread("a").join("e=2 {w0 w1 w2 w3}", with(release))
+	w.checks(w.status().Waiting...)
 	w.listInputs()
 	a.beat("e=3 {a0 a1 a2 a3 a0 a1}")
 }

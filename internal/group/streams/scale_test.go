@@ -122,6 +122,7 @@ func TestAScaledApplicationStopsWhenAnInputChanges(t *testing.T) {
 func TestNewInputsOfAScaledApplicationGetItsFactorFirst(t *testing.T) {
 	w := scaledWorld(t)
 	w.topic("u", 3, 2)
+	w.checks(scale.Trait{Kind: scale.Joins, Topics: []string{"t", "u"}})
 	later := joins("t", "u")
 	later.Subtopologies[0].RepartitionSinks = []string{"r"}
 	later.Subtopologies = append(later.Subtopologies, topology.Subtopology{

@@ -51,13 +51,13 @@ func (g *Group) bumpEpoch(reason string, confirmed bool) {
 	}
 }
 
-// retarget computes the targets for the group epoch, unless a delay has yet to pass or a change of topics awaits confirmation.
+// retarget computes the targets for the group epoch, unless a delay has yet to pass, a change of topics awaits confirmation, or a description is due.
 func (g *Group) retarget() {
 	r, interval := g.resolve(), g.timing().AssignmentInterval
 	if r.paused() { // no member may reach an older target
 		interval = 0
 	}
-	if g.delay.Armed() || !g.TargetDue(interval) || r.hash != g.TopicsHash {
+	if g.delay.Armed() || !g.TargetDue(interval) || r.hash != g.TopicsHash || g.awaitsDescription() && !r.paused() {
 		return
 	}
 	if r.paused() {

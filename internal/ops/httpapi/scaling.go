@@ -11,6 +11,8 @@ type Scaling struct {
 	Paused  bool      `json:"paused"`
 	Stopped bool      `json:"stopped"`        // the application is down until an operator acts
 	Note    string    `json:"note,omitempty"` // for people
+	// Unchecked says what a release has added that nothing has checked, and which command does; for people.
+	Unchecked string `json:"unchecked,omitempty"`
 	// Kept are the sources and repartition topics whose sub-topologies keep their tasks.
 	Kept []string `json:"kept,omitempty"`
 }

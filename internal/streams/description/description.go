@@ -227,6 +227,13 @@ func (d *Description) Keyed(store string) bool {
 	})
 }
 
+var windowingOperator = regexp.MustCompile(`^(?:COGROUP)?KSTREAM-(?:AGGREGATE|REDUCE|WINDOWED|JOINTHIS|JOINOTHER|OUTERTHIS|OUTEROTHER)-`)
+
+// MayHaveWindows reports whether an operator that can have windows uses a store.
+func (s *Subtopology) MayHaveWindows(store string) bool {
+	return slices.ContainsFunc(s.users(store), func(n Node) bool { return unknown(&n) || windowingOperator.MatchString(n.Name) })
+}
+
 // MayRestoreFrom returns an input that may serve as the changelog of a store, as for a table with topology.optimization; "" if none can.
 // The node that fills such a store is the only one behind its source.
 func (s *Subtopology) MayRestoreFrom(store string) string {

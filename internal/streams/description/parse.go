@@ -79,7 +79,7 @@ func Parse(file []byte) (*Description, error) {
 
 // decode reads UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
 func decode(file []byte) string {
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
+	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} { // the order is not seen: one mark fits
 		if rest, ok := bytes.CutPrefix(file, []byte(mark)); ok {
 			units := make([]uint16, len(rest)/2)
 			for i := range units {

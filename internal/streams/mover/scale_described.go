@@ -152,13 +152,13 @@ func (s *Scaling) refuseUnknown() error {
 		if len(inputs) > 0 && s.layout.Keeps(inputs[0]) {
 			continue
 		}
-		all = append(all, unlessKept(errors.Join(s.refuseProcessors(sub), s.refuseUnlogged(sub), s.refuseOwnInputs(sub)), inputs[:min(1, len(inputs))]...))
+		all = append(all, unlessKept(errors.Join(s.refuseProcessors(sub, sub.Unknown()), s.refuseUnlogged(sub), s.refuseOwnInputs(sub.Inputs())), inputs[:min(1, len(inputs))]...))
 	}
 	return errors.Join(all...)
 }
 
-func (s *Scaling) refuseProcessors(sub *description.Subtopology) error {
-	names := unvouched(sub.Unknown(), s.request.Vouched.PerKey)
+func (s *Scaling) refuseProcessors(sub *description.Subtopology, unknown []string) error {
+	names := unvouched(unknown, s.request.Vouched.PerKey)
 	if len(names) == 0 {
 		return nil
 	}
@@ -195,9 +195,9 @@ func (s *Scaling) refuseUnlogged(sub *description.Subtopology) error {
 
 // refuseOwnInputs asks about the partitioner of a source that the application writes. A partitioner chooses among real partitions, and the
 // daemon divides those by the whole key.
-func (s *Scaling) refuseOwnInputs(sub *description.Subtopology) error {
+func (s *Scaling) refuseOwnInputs(inputs []string) error {
 	var all []error
-	for _, name := range sub.Inputs() {
+	for _, name := range inputs {
 		if slices.Contains(s.move.described.Outputs(), name) && !scale.IsRepartitionTopic(s.name, name) && s.request.Inputs[name] == "" {
 			all = append(all, missingWord("--input="+name+"=resize", "the application writes its input %s itself, perhaps with a StreamPartitioner that keeps "+
 				"different keys together. Those would go to different tasks. If it has the default partitioner, add --input %[1]s=resize", name))
@@ -268,9 +268,13 @@ func (s *Scaling) refuseLate(t *Topic, remark string) error {
 	if through == nil {
 		return nil
 	}
-	return unlessKept(missingFlag("--accept-late-records", "the store %s has windows behind a repartition topic: its records come through %s%s. The tasks before that topic "+
+	return unlessKept(errLate(t.stem, through[0], remark), writers...)
+}
+
+func errLate(store, through, remark string) error {
+	return missingFlag("--accept-late-records", "the store %s has windows behind a repartition topic: its records come through %s%s. The tasks before that topic "+
 		"would pass through a backlog at different event times, and the windows would drop the records of the slower tasks as late. "+
-		"Add --accept-late-records if the grace period covers the longest backlog, or if that loss is acceptable", t.stem, through[0], remark), writers...)
+		"Add --accept-late-records if the grace period covers the longest backlog, or if that loss is acceptable", store, through, remark)
 }
 
 // describes reports whether there is a description, and it has an internal topic.

@@ -177,7 +177,3 @@ func TestAKeptSourceThatNobodyReadsOutlastsAScaling(t *testing.T) {
 func TestAStoreWithAProgramWarnsOfQueries(t *testing.T) {
 	require.Contains(t, fmt.Sprint(newSpans(newWorld(t), 1).scales(2).Warnings), "queryMetadataForKey")
 }
-
-func TestAScalingWarnsOfTheKeysOfLaterJoins(t *testing.T) {
-	require.Contains(t, fmt.Sprint(newScaled(t, 2).scales(2).Warnings), "Nothing checks the joins of later releases")
-}

@@ -154,8 +154,7 @@ func (s *Scaling) protocolHint() string {
 	return hint
 }
 
-// announcedInputs returns the inputs of an application that has its factor, with the sources that --input keeps for a later release, or
-// divides for a classic one that waits.
+// announcedInputs returns the inputs of an application that has its factor, with the sources that --input keeps for a later release.
 func (s *Scaling) announcedInputs() ([]scale.Input, error) {
 	inputs := slices.Clone(s.App.Inputs)
 	for _, name := range slices.Sorted(maps.Keys(s.request.Inputs)) {
@@ -164,14 +163,12 @@ func (s *Scaling) announcedInputs() ([]scale.Input, error) {
 			return nil, fmt.Errorf("--input names %q, which is no source topic that this user may describe", name)
 		case in == nil && keep:
 			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Kept: 1})
-		case in == nil && s.move.topology == nil && slices.Contains(s.Inputs, name):
-			inputs = append(inputs, scale.Input{Topic: name, ID: d.ID, Partitions: int32(len(d.Partitions)), Ordered: s.App.HasOrdered() && !s.request.AcceptUnordered})
 		case in == nil, keep == (in.Kept > 0):
 		case in.Kept == 1 && !slices.Contains(s.Inputs, name):
 			inputs = slices.DeleteFunc(inputs, func(other scale.Input) bool { return other.Topic == name })
 		default:
 			return nil, fmt.Errorf("%s has %d tasks, and --input changes that only with a higher factor than %d. "+
-				"If a release has just added that source and does not start, roll it back, and repeat this command while the former one runs",
+				"If a release has just added that source and does not start, roll it back, delete its new internal topics, and repeat this command while the former one runs",
 				name, in.Tasks(s.App.Factor), s.App.Factor)
 		}
 	}

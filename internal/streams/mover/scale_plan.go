@@ -72,6 +72,8 @@ type Scaling struct {
 	members     []string                 // their client ids
 	sent        *description.Description // the last that the daemon had; may be nil
 
+	additions scale.Traits // of the release that a command with the present factor has checked
+
 	layout      parts.Layout // nil from the cutover on
 	classic     parts.Classic
 	kept, unfit []Topic       // the internal topics of kept parts, and the changelogs of a refused size; neither are in topics
@@ -116,7 +118,7 @@ func (s *Scaling) plan(ctx context.Context) error {
 	}
 	s.move, s.topics = s.request.Declared, nil
 	s.move.From, s.move.Record = s.name, s.App
-	s.unread = nil
+	s.unread, s.refusals = nil, nil
 	if err := s.readTopology(ctx); err != nil {
 		return err
 	}
@@ -208,8 +210,11 @@ func (s *Scaling) clientIDs() []string {
 func (s *Scaling) resume(ctx context.Context) error {
 	s.wanted = s.App.Clone()
 	if !s.pastCutover() {
-		_, err := s.announcedInputs()
-		return err
+		inputs, err := s.announcedInputs()
+		if err != nil {
+			return err
+		}
+		return s.checkRelease(ctx, inputs)
 	}
 	for _, c := range s.App.Changelogs {
 		if c.Kept > 0 || !s.App.Phase.AwaitsCommand() {
@@ -276,6 +281,7 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	}
 	s.refusals.add(stray, s.refuseUndescribed(), s.offerKeeps(errors.Join(s.refuseTopology(), s.refuseUnknown())))
 	s.sizeTopics()
+	s.wanted.Releases = s.scaledReleases()
 	return nil
 }
 

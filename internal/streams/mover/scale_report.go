@@ -29,6 +29,8 @@ type Report struct {
 	Warnings      []string `json:"warnings"`
 	// AcceptsLate says that the daemons have stored a consent to windows behind a repartition topic.
 	AcceptsLate bool `json:"accepts_late_records,omitempty"`
+	// Release is absent unless a command with the present factor has checked one.
+	Release *ReleaseReport `json:"release,omitempty"`
 	// Backup is absent unless the scaling makes one.
 	Backup *BackupReport `json:"backup,omitempty"`
 	// Load is absent for an application without stores.
@@ -115,6 +117,7 @@ func (s *Scaling) Report() Report {
 		r.Protocol = "streams"
 	}
 	if r.Factor == r.PreviousFactor {
+		r.Release, r.Warnings = s.reportRelease(), s.releaseWarnings()
 		return r
 	}
 	pause := rebalanceTime
@@ -180,8 +183,7 @@ func (s *Scaling) partWarnings() []string {
 	case len(s.layout.Scaled()) == len(s.layout):
 		return nil
 	case s.move.topology == nil:
-		return []string{"Later releases must leave the sizes of kept repartition topics fixed, and cannot join or merge kept with scaled inputs. " +
-			"Before one adds a source to a kept part, repeat this command with --input SOURCE=keep."}
+		return []string{"Later releases must leave the sizes of kept repartition topics fixed, and cannot join or merge kept with scaled inputs."}
 	case parts.Underived(&after, s.move.topology, after.TasksOf) != "":
 		return []string{"Kafka would derive other numbers of tasks, so the application must stay with group.protocol=streams, and its way back is streams undo."}
 	}
@@ -229,12 +231,8 @@ func (s *Scaling) warnings() []string {
 		"Each task has its own stream time, which only the records of its keys advance. Ticks that are sent to each partition no longer reach each task, " +
 			"so windows of quiet tasks stay open, and their final results and punctuations wait.",
 		"Records with different keys lose their order, even if the application gives them one key later.",
-		"Nothing checks the joins of later releases. Where a source of one partition is divided, both sides must write their keys with equal bytes. " +
-			"Before a release adds a foreign table of one partition, repeat this command with --input SOURCE=keep.",
-	}
-	if s.wanted.DividesOnlyPartition() && !s.request.AcceptLate && (s.App == nil || !s.App.AcceptsLate) {
-		warnings = append(warnings, "A later release with new windows behind a repartition topic does not run without consent. "+
-			"Before you deploy one, repeat this command with --accept-late-records.")
+		"A later release that adds a join, or windows behind a repartition topic, waits until it is checked. " +
+			"Before each deploy, repeat this command with the --topology of the new release.",
 	}
 	if slices.ContainsFunc(s.stores(), func(t *Topic) bool { return t.pinning != 0 }) {
 		warnings = append(warnings, "The producers have another partitioner than the Java client's default, so the inputs "+

@@ -1,6 +1,7 @@
 package mover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +75,7 @@ const (
 func (s *Scaling) Run(ctx context.Context) (err error) {
 	// The application has the requested factor already, so at most the settings in its record change.
 	if !s.Begins() && !s.pastCutover() {
-		return inOrder(ctx, s.acceptLate, s.changeScope)
+		return s.amend(ctx)
 	}
 	if s.Begins() {
 		if err := s.commitStarts(ctx); err != nil {
@@ -131,13 +132,36 @@ func (s *Scaling) advance(ctx context.Context, phase scale.Phase) error {
 	return nil
 }
 
-// acceptLate stores --accept-late-records for an application that has its factor already. The daemons then let a later release add windows
-// behind a repartition topic.
-func (s *Scaling) acceptLate(ctx context.Context) error {
-	if !s.request.AcceptLate || s.App.AcceptsLate {
+// amend changes the record of an application that has its factor already. The daemons note a release in that record too, so a plan that
+// was made during a deploy may have to be made again.
+func (s *Scaling) amend(ctx context.Context) (err error) {
+	for range maxAttempts {
+		if err = inOrder(ctx, s.changeScope, s.storeChecks); !errors.Is(err, scale.ErrStale) {
+			return err
+		}
+		await.Sleep(ctx, warmUpPoll) // the daemons pause the application for a moment to list a new source
+		now, failure := s.look(ctx)
+		if failure != nil || now.App == nil || now.App.Phase != scale.Open || now.App.Factor != s.request.Factor {
+			return cmp.Or(failure, err)
+		}
+		s.snapshot = now
+		if err := s.plan(ctx); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// storeChecks stores the traits of a release and --accept-late-records, with which the daemons let that release run.
+func (s *Scaling) storeChecks(ctx context.Context) error {
+	if (!s.request.AcceptLate || s.App.AcceptsLate) && s.wanted.Releases.Equal(s.App.Releases) {
 		return nil
 	}
-	return s.enter(ctx, scale.Open)
+	err := s.enter(ctx, scale.Open)
+	if err == nil && s.App.Note != s.token { // enter takes any record in the phase Open for its own
+		return scale.ErrStale
+	}
+	return err
 }
 
 // changeScope updates the record of an application that has its factor already: the client ids by which the daemons recognize it, and the

@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/fkjoin"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
+	"github.com/coordinatord/coordinatord/internal/streams/release"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -33,6 +35,8 @@ type UndoRequest struct {
 	Declared Move
 	// OwnTopics are the inputs that only the application writes. A rewind skips what it has written there since the scaling.
 	OwnTopics []string
+	// Lost are the stores without a changelog whose entries may be lost; see [Vouched].
+	Lost []string
 	// AssumeWiped declares that no instance has a state directory.
 	AssumeWiped bool
 	Observer    Observer
@@ -130,7 +134,24 @@ func (a Application) PlanUndo(ctx context.Context, kafka *kgo.Client, q UndoRequ
 	case u.pastCutover():
 		return nil, errUnfinished(u.App)
 	}
-	return u, inOrder(ctx, u.refuseRunning, u.discover, u.planContent, u.validate)
+	return u, inOrder(ctx, u.refuseRunning, u.refuseUnlogged, u.discover, u.planContent, u.validate)
+}
+
+// refuseUnlogged asks about the stores without a changelog that releases have added. A scaling has asked about earlier ones, and a rewind
+// empties them all.
+func (u *Undo) refuseUnlogged(context.Context) error {
+	var stores []string
+	for _, t := range u.App.Releases.Checked {
+		if t.Kind == scale.Forgets && !u.details.Has(release.Changelog(u.name, t.Name)) {
+			stores = append(stores, t.Name)
+		}
+	}
+	if stores = unvouched(stores, u.request.Lost); len(stores) == 0 || u.request.Rewind {
+		return nil
+	}
+	list := strings.Join(stores, ",")
+	return missingFlag("--accept-state-loss="+list, "a release has added the store %s, which has no changelog, so the entries of its tasks cannot be merged. "+
+		"Add --accept-state-loss %[1]s if it is only a cache, or if the application no longer has it; or rewind", list)
 }
 
 // resume reads the manifest of the undo that an earlier command has begun. Nothing is decided again.

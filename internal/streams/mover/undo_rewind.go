@@ -16,6 +16,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
+	"github.com/coordinatord/coordinatord/internal/streams/release"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -58,7 +60,7 @@ func (u *Undo) planRewind(ctx context.Context) error {
 			return fmt.Errorf("--own-topic names %q, which is not among its source topics", name)
 		}
 	}
-	var refusals []error
+	refusals := []error{w.refuseUnloggedDisks()}
 	for i := range u.topics {
 		refusals = append(refusals, w.planTopic(ctx, &u.topics[i]))
 	}
@@ -69,6 +71,21 @@ func (u *Undo) planRewind(ctx context.Context) error {
 	u.warnf("The application writes its results since %s again, and the earlier ones stay in its output topics.", u.report.BackupTime.Format(time.RFC3339))
 	u.warnf("Global tables keep their present content. A store without a changelog, or with an input as its changelog, goes back only if its disk is wiped.")
 	return errors.Join(refusals...)
+}
+
+// refuseUnloggedDisks demands wiped disks for the stores that a description has shown, and that have no changelog of their own.
+func (w *rewind) refuseUnloggedDisks() error {
+	for _, t := range w.App.Releases.Checked {
+		name := t.Name
+		if t.Kind == scale.Forgets {
+			name = release.Changelog(w.name, t.Name)
+		}
+		if (t.Kind == scale.Stores || t.Kind == scale.Forgets) && !w.details.Has(name) && !w.request.AssumeWiped {
+			return fmt.Errorf("the store %s has no changelog of its own, so an old disk would keep its entries from after the backup. "+
+				"Wipe all state directories, and add --assume-wiped-disks", strings.TrimSuffix(strings.TrimPrefix(name, w.name+"-"), changelog))
+		}
+	}
+	return nil
 }
 
 // addRemoved adds the topics of the backup that the last release no longer has, so that the application can also be rolled back.
@@ -245,12 +262,14 @@ func (w *rewind) isChangelog(input string) bool {
 	})
 }
 
-// refuseWritten demands a declaration for an input whose last records have a producer of the application's changelogs.
+// refuseWritten demands a declaration for an input with new records, if a description has shown a sink to it, or if its last records have a
+// producer of the application's changelogs.
 func (w *rewind) refuseWritten(ctx context.Context, name string, logs, unread []logread.Extent) error {
+	described := w.App.Releases.Checked.Covers(scale.Trait{Kind: scale.Writes, Name: name})
 	for p, log := range logs {
 		log.Start = max(log.Start, unread[p].End, log.End-partitionerOffsets)
 		err := logread.EachRecord(ctx, w.client, name, int32(p), log, scan.ReadCommitted, func(r *kgo.Record) error {
-			if w.writers[r.ProducerID] {
+			if described || w.writers[r.ProducerID] {
 				return fmt.Errorf("the application writes its input %s itself, and would read each record since the backup twice. "+
 					"If nobody else writes that topic, add --own-topic %[1]s", name)
 			}

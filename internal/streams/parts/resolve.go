@@ -83,11 +83,9 @@ func (s sizer) pin(sub *topology.Subtopology, tasks int32) {
 // addSource gives a new source the factor of its sub-topology.
 func (s sizer) addSource(sub *topology.Subtopology, name string, tasks int32) scale.Input {
 	t, factor := s.topics[name], int32(1)
-	whole := tasks <= 1 && joinsUncheckedKeys(s.app, sub, s.lookup)
 	switch i := slices.IndexFunc(sub.Sources, func(other string) bool { return s.app.Input(other) != nil }); {
 	case i >= 0:
 		factor = s.app.Input(sub.Sources[i]).Factor(s.app.Factor)
-	case whole:
 	case tasks == 0:
 		factor = s.app.Factor
 	case t.Partitions > 0 && tasks%t.Partitions == 0 && s.app.Factor%(tasks/t.Partitions) == 0:
@@ -95,7 +93,7 @@ func (s sizer) addSource(sub *topology.Subtopology, name string, tasks int32) sc
 	}
 	t.Partitions *= factor
 	s.topics[name] = t
-	return scale.Input{Kept: factor}.Keeping(Kept(s.app, sub) || fixed(sub) || whole, s.app.Factor)
+	return scale.Input{Kept: factor}.Keeping(Kept(s.app, sub) || fixed(sub), s.app.Factor)
 }
 
 // conflict finds two topics of a sub-topology that scalings have given different numbers of tasks.
@@ -142,24 +140,13 @@ func Underived(app *scale.App, t *topology.Topology, partitions func(topic strin
 	return plan.Detail
 }
 
-// Begins reports whether a release has a sub-topology with only new sources that must not get the application's factor. found returns a
-// topic with its real partitions.
-func Begins(app *scale.App, t *topology.Topology, found func(name string) topology.Topic) bool {
-	return slices.ContainsFunc(t.Subtopologies, func(sub topology.Subtopology) bool {
-		return fixed(&sub) && hasOnlyNewSources(app, &sub) || joinsUncheckedKeys(app, &sub, found)
-	})
+// Begins reports whether a release has a sub-topology with only new sources that must not get the application's factor, since its size is fixed.
+func Begins(app *scale.App, t *topology.Topology) bool {
+	return slices.ContainsFunc(t.Subtopologies, func(sub topology.Subtopology) bool { return fixed(&sub) && hasOnlyNewSources(app, &sub) })
 }
 
 func hasOnlyNewSources(app *scale.App, sub *topology.Subtopology) bool {
 	return len(sub.Sources) > 0 && !slices.ContainsFunc(sub.Sources, func(name string) bool { return app.Input(name) != nil })
-}
-
-// joinsUncheckedKeys reports whether a sub-topology joins new sources of one partition with an internal topic. Their producers need not write
-// the key bytes of the application's serde, so equal keys meet only in one task.
-func joinsUncheckedKeys(app *scale.App, sub *topology.Subtopology, found func(name string) topology.Topic) bool {
-	return hasOnlyNewSources(app, sub) &&
-		!slices.ContainsFunc(sub.Sources, func(name string) bool { return found(name).Partitions != 1 }) &&
-		slices.ContainsFunc(sub.Copartitions, func(c topology.Copartition) bool { return len(c.Sources) > 0 && len(c.RepartitionSources) > 0 })
 }
 
 func fixed(sub *topology.Subtopology) bool {

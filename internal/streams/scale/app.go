@@ -29,11 +29,13 @@ type App struct {
 	SparesDefaults bool `json:"spares_defaults,omitempty"`
 	// AcceptsLate says that an operator has accepted windows behind a repartition topic, also for later releases. It is never cleared.
 	AcceptsLate bool `json:"accepts_late,omitempty"`
-	// Refused is the changelog that a classic group's leader could not create without that consent. The daemons' leader sets it, and
-	// clears it with the consent, or once the group has tasks again.
+	// Refused is a changelog with windows that was not created for a classic group's leader. The daemons' leader sets it, and clears it
+	// once the group has tasks again.
 	Refused string `json:"refused,omitempty"`
 	// Parted says that a scaling has kept a sub-topology, so that repartition topics no longer follow their writers. The leader sets it.
 	Parted bool `json:"parted,omitempty"`
+	// Releases has the traits of the releases that may run.
+	Releases Releases `json:"releases,omitzero"`
 	// Note is the command's own text, for a later run. The daemon does not read it.
 	Note string `json:"note,omitempty"`
 }
@@ -104,6 +106,8 @@ func (a *App) Clone() *App {
 	c.Name = strings.Clone(a.Name)
 	c.Refused = strings.Clone(a.Refused)
 	c.Note = strings.Clone(a.Note)
+	c.Releases.Checked, c.Releases.Unchecked = a.Releases.Checked.clone(), a.Releases.Unchecked.clone()
+	c.Releases.RefusedBy = strings.Clone(a.Releases.RefusedBy)
 	c.Inputs = slices.Clone(a.Inputs)
 	for i, in := range a.Inputs {
 		c.Inputs[i].Topic = strings.Clone(in.Topic)

@@ -34,8 +34,11 @@ type Change struct {
 	App
 	// Renew only renews the lease. It needs no field but Name, and may be sent beside other changes.
 	Renew bool `json:"renew,omitempty"`
-	// Windows, beside Renew, asks instead whether a changelog of windows behind a repartition topic may be created.
+	// Creates, beside Renew, asks instead whether the Client may create this changelog. Windows has the same name if it has windows. After
+	// [ErrWaiting] the client is to be told that the changelog was created, since any error would end it: its assignment will be refused.
+	Creates string `json:"creates,omitempty"`
 	Windows string `json:"windows,omitempty"`
+	Client  string `json:"client,omitempty"`
 	// Undo says that the phase Draining begins an undo. The application must have stopped, and its inputs need not fit the record.
 	Undo bool `json:"undo,omitempty"`
 	// Check only checks the change.
@@ -84,7 +87,7 @@ func (a *App) undoing(next *App) *App {
 	undoing := a.Clone()
 	undoing.Sequence, undoing.Since, undoing.Note = next.Sequence, next.Since, next.Note
 	undoing.Phase, undoing.Factor, undoing.Target = Undoing, 1, 1
-	undoing.Changelogs, undoing.Parted, undoing.Refused = nil, false, ""
+	undoing.Changelogs, undoing.Parted, undoing.Refused, undoing.Releases = nil, false, "", Releases{}
 	for i, in := range undoing.Inputs {
 		undoing.Inputs[i] = Input{Topic: in.Topic, ID: in.ID, Partitions: in.Partitions, Repartition: in.Repartition}
 	}
@@ -222,6 +225,8 @@ func (a *App) Validate() error {
 		return errors.New("the application has no input")
 	case len(a.Refused) > maxTopicName:
 		return errors.New("the name of the refused changelog is too long")
+	case !a.Releases.Checked.valid() || !a.Releases.Unchecked.valid():
+		return fmt.Errorf("the traits of its releases are malformed, or take more than %d KiB", maxTraitBytes>>10)
 	case len(a.ClientIDs) > maxClientIDs || slices.Contains(a.ClientIDs, ""):
 		return fmt.Errorf("an application has at most %d prefixes of client ids, and no empty one", maxClientIDs)
 	}

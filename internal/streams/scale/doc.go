@@ -15,6 +15,7 @@
 //
 // # Later changes
 //
+//   - A release that adds something risky waits until the command has checked it (release.go).
 //   - A new source topic pauses the group until the Raft leader has added it to the record.
 //   - In a record with kept sub-topologies, a new topic gets the tasks of its sub-topology (package parts). The broker serves a kept
 //     input of factor 1, which may grow or be recreated as on Kafka.

@@ -20,3 +20,15 @@ func IsRepartitionTopic(application, topic string) bool {
 func IsInternalTopic(application, topic string) bool {
 	return IsRepartitionTopic(application, topic) || strings.HasPrefix(topic, application+"-") && strings.HasSuffix(topic, "-changelog")
 }
+
+// NamedAfter returns the repartition topics that the DSL would name after the aggregation or join with this changelog.
+func NamedAfter(changelog string) []string {
+	store := strings.TrimSuffix(changelog, "-changelog")
+	topics := []string{store + "-repartition"}
+	for _, suffix := range []string{"-this-join-store", "-outer-this-join-store"} {
+		if join, ok := strings.CutSuffix(store, suffix); ok {
+			topics = append(topics, join+"-left-repartition", join+"-right-repartition")
+		}
+	}
+	return topics
+}

@@ -16,7 +16,7 @@ type Status struct {
 	// KnowsParts is set from v0.5.0 on. An older daemon would accept a kept sub-topology or a divided foreign-key join, and silently
 	// serve neither.
 	KnowsParts bool `json:"knows_parts,omitempty"`
-	// KnowsUndo says that every daemon can store the phase [Undoing], and [Input.Ordered].
+	// KnowsUndo says that every daemon can store the phase [Undoing], [Input.Ordered] and [App.Releases].
 	KnowsUndo bool `json:"knows_undo,omitempty"`
 
 	App *App `json:"app,omitempty"` // nil: the application has no record
@@ -44,11 +44,17 @@ type Group struct {
 	Inputs []string `json:"inputs,omitempty"`
 	// Withheld says why the members of a scaled application get no tasks outside a scaling, such as an input that has grown.
 	Withheld string `json:"withheld,omitempty"`
+	// Waiting are the additions for which the members' release gets no tasks.
+	Waiting Traits `json:"waiting,omitempty"`
 	// Unlisted are the new inputs that the record has to list before the members get tasks. It is set only while the group is drained.
 	Unlisted []Input `json:"unlisted,omitempty"`
 
 	// The other fields do not leave the leader.
 
+	// Release is the members' release once it is known that it may run; otherwise nil.
+	Release *Verdict `json:"-"`
+	// Assigning is the leader of a classic group that is making an assignment.
+	Assigning Assigner `json:"-"`
 	// NewSources has Base and Kept of the sources that get the factor of their sub-topology.
 	NewSources map[string]Input `json:"-"`
 	// Changed are the members' divided inputs that have grown or were recreated, with their present ids and sizes.
@@ -63,4 +69,10 @@ type Group struct {
 	Assigned bool `json:"-"`
 	// ClientIDs are those of the members.
 	ClientIDs []string `json:"-"`
+}
+
+// Assigner is the leader of a classic group's generation. The zero value stands for none.
+type Assigner struct {
+	Member, ClientID string
+	Generation       int32
 }

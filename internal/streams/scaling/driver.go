@@ -3,6 +3,7 @@
 package scaling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type Loop interface {
 type Cluster interface {
 	// Leads reports whether this daemon is the leader. It does not block.
 	Leads() bool
+	// StoresReleases reports whether every daemon can store [scale.App.Releases]. It does not block.
+	StoresReleases() bool
 	// Acknowledge has every daemon apply and store an application's record up to a sequence, within a few seconds. With the sequence 0 they
 	// only respond. The error names those that did not.
 	Acknowledge(ctx context.Context, app string, sequence uint64) error
@@ -61,8 +64,8 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	if err != nil {
 		return err
 	}
-	if c.Windows != "" {
-		return d.admitWindows(ctx, status.App, c.Windows)
+	if c.Creates != "" || c.Windows != "" {
+		return d.admitChangelog(ctx, &status, c)
 	}
 	if status.App != nil && !c.Check {
 		d.renewed.Store(c.Name, time.Now())
@@ -76,11 +79,7 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 	}
 	wanted := c.App
 	wanted.SparesDefaults = d.sparesDefaults(&status, &wanted)
-	wanted.AcceptsLate = status.App != nil && status.App.AcceptsLate || wanted.AcceptsLate
-	wanted.Refused = ""
-	if status.App != nil && !wanted.AcceptsLate {
-		wanted.Refused = status.App.Refused
-	}
+	inheritReleases(&wanted, cmp.Or(status.App, new(scale.App)))
 	next, err := apps.Successor(&wanted, time.Now().UnixMilli())
 	if err != nil {
 		return err
@@ -103,6 +102,15 @@ func (d *Driver) Change(ctx context.Context, c *scale.Change, user string) error
 		return d.Cluster.Acknowledge(ctx, next.Name, next.Sequence)
 	}
 	return nil
+}
+
+// inheritReleases takes from the stored record what a command does not know of, or must not change.
+func inheritReleases(wanted, old *scale.App) {
+	if wanted.Releases.Checked == nil {
+		wanted.Releases = old.Releases
+	}
+	wanted.AcceptsLate = wanted.AcceptsLate || old.AcceptsLate
+	wanted.Refused, wanted.Releases.RefusedBy, wanted.Releases.RefusedIn = old.Refused, old.Releases.RefusedBy, old.Releases.RefusedIn
 }
 
 // sparesDefaults decides on [scale.App.SparesDefaults]. Only the members show whether prefixes that are in use can be narrowed.

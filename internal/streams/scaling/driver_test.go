@@ -26,6 +26,7 @@ type world struct {
 	starts        scale.Starts
 	down          error
 	follows, gone bool
+	outdated      bool // a daemon is of v0.5.0
 	acknowledged  uint64
 	internal      []string
 }
@@ -81,6 +82,11 @@ func (w *world) Starts(context.Context, scale.Query) (starts scale.Starts, _ err
 func (w *world) Leads() (leads bool) {
 	w.with(func() { leads = !w.follows })
 	return leads
+}
+
+func (w *world) StoresReleases() (stores bool) {
+	w.with(func() { stores = !w.outdated })
+	return stores
 }
 
 func (*world) CheckScale(context.Context, *scale.App) error  { return nil }

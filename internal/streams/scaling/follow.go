@@ -28,6 +28,16 @@ func (d *Driver) followInputs(ctx context.Context, app *scale.App) error {
 	if err != nil {
 		return err
 	}
+	// The traits come first, since a record of v0.5.0 takes each input that it lists for an old one.
+	switch changed, err := d.admitRelease(ctx, &status); {
+	case errors.Is(err, scale.ErrRefused): // a description that no record can hold must not keep new sources from their factor
+	case err != nil:
+		return err
+	case changed:
+		if status, err = d.Loop.ScaleStatus(ctx, scale.Query{Name: app.Name}); err != nil || !status.App.Scaled() || status.App.Phase != scale.Open {
+			return err
+		}
+	}
 	if len(status.Unlisted)+len(status.Changed) == 0 {
 		d.withheld.Store(app.Name, status.Withheld)
 		return d.tidy(ctx, &status)
@@ -137,8 +147,8 @@ func (d *Driver) tidy(ctx context.Context, status *scale.Status) error {
 	wanted := *app
 	wanted.SparesDefaults = app.SparesDefaults || d.sparesDefaults(status, app)
 	inputs := d.usedInputs(ctx, status)
-	if status.Assigned || status.Internal != nil { // a streams group shows the need for consent by itself
-		wanted.Refused = ""
+	if status.Assigned || status.Internal != nil { // a streams group shows its windows by itself
+		wanted.Refused, wanted.Releases.RefusedBy, wanted.Releases.RefusedIn = "", "", 0
 	}
 	changed := wanted.SparesDefaults != app.SparesDefaults || wanted.Refused != app.Refused || len(inputs) != len(app.Inputs)
 	read := func(in scale.Input) bool { return slices.Contains(status.Inputs, in.Topic) }

@@ -60,12 +60,8 @@ func (d *Driver) keep(ctx context.Context, app *scale.App) error {
 
 // Withheld says why an application gets no tasks, and what helps, as of a few seconds ago. It does not block.
 func (d *Driver) Withheld(app *scale.App) string {
-	switch reason, ok := d.withheld.Load(app.Name); {
-	case app.Phase != scale.Open:
-	case ok && reason != "":
+	if reason, ok := d.withheld.Load(app.Name); ok && app.Phase == scale.Open {
 		return reason.(string)
-	case app.Refused != "":
-		return app.LateRecords(app.Refused)
 	}
 	return ""
 }

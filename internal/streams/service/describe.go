@@ -32,7 +32,7 @@ func (svc *Service) Describe(group string) *httpapi.Scaling {
 		return nil
 	}
 	s := &httpapi.Scaling{Phase: app.Phase.String(), Since: time.UnixMilli(app.Since).UTC(), Factor: app.Factor, Target: app.Target, Paused: app.Paused()}
-	s.Kept = app.KeptInputs()
+	s.Kept, s.Unchecked = app.KeptInputs(), app.UncheckedNote()
 	command := fmt.Sprintf("coordinatord streams scale %s --factor %d", app.Name, app.Target)
 	if app.Phase == scale.Undoing {
 		command = app.UndoCommand()
@@ -66,6 +66,8 @@ var (
 		"1 while an application that is scaled in place is down until an operator acts.", []string{"group", "phase"}, nil)
 	scaleReasonDesc = prometheus.NewDesc("coordinatord_streams_scale_stopped_by_reason",
 		"As coordinatord_streams_scale_stopped, with the cause and the command that helps.", []string{"group", "phase", "reason"}, nil)
+	scaleUncheckedDesc = prometheus.NewDesc("coordinatord_streams_scale_unchecked",
+		"1 while a release of a scaled application runs unchecked, with its additions and the command that checks it.", []string{"group", "reason"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -73,6 +75,7 @@ func (scalingCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- scaleFactorDesc
 	out <- scaleStoppedDesc
 	out <- scaleReasonDesc
+	out <- scaleUncheckedDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -89,11 +92,15 @@ func (c scalingCollector) Collect(out chan<- prometheus.Metric) {
 		if s == nil {
 			continue
 		}
-		reason := ""
+		reason, unchecked := "", 0.0
+		if s.Unchecked != "" {
+			unchecked = 1
+		}
 		if s.Stopped {
 			stopped, reason = 1, strings.ToValidUTF8(s.Note, "?")
 		}
 		out <- prometheus.MustNewConstMetric(scaleReasonDesc, prometheus.GaugeValue, stopped, name, s.Phase, reason)
+		out <- prometheus.MustNewConstMetric(scaleUncheckedDesc, prometheus.GaugeValue, unchecked, name, strings.ToValidUTF8(s.Unchecked, "?"))
 		out <- prometheus.MustNewConstMetric(scaleFactorDesc, prometheus.GaugeValue, float64(s.Factor), name, s.Phase)
 		out <- prometheus.MustNewConstMetric(scaleStoppedDesc, prometheus.GaugeValue, stopped, name, s.Phase)
 	}

@@ -65,7 +65,7 @@ func (svc *Service) serveScale(ctx context.Context, req request) (r statusRespon
 		r.Status, err = svc.node.Loop().ScaleStatus(ctx, req.Scale.Query)
 		r.Status.KnowsParts = err == nil
 		r.Status.KnowsUndo = err == nil && svc.node.ClusterVersion() >= version.V2
-	case (req.Scale.Change.Phase == scale.Undoing || req.Scale.Change.HasOrdered()) && svc.node.ClusterVersion() < version.V2:
+	case (req.Scale.Change.Phase == scale.Undoing || req.Scale.Change.HasOrdered() || !req.Scale.Change.Releases.IsZero()) && svc.node.ClusterVersion() < version.V2:
 		err = scale.Refusef("a daemon of v0.5.0 cannot store this change: upgrade all of them first")
 	default:
 		err = svc.driver.Change(ctx, req.Scale.Change, req.Scale.User)

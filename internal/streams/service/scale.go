@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
@@ -37,6 +38,9 @@ func (svc *Service) seal(ctx context.Context, name string, sequence uint64) erro
 
 // Leads implements scaling.Cluster.
 func (svc *Service) Leads() bool { return svc.node.Leads() }
+
+// StoresReleases implements scaling.Cluster.
+func (svc *Service) StoresReleases() bool { return svc.node.ClusterVersion() >= version.V2 }
 
 // TopicGone implements scaling.Cluster.
 func (svc *Service) TopicGone(ctx context.Context, id [16]byte) (bool, error) {

@@ -50,6 +50,7 @@ var sick = map[string]string{
 	"CoordinatordLanesRepeated":        `coordinatord_group_events_total{job="coordinatord",instance="a",event="lanes merged at their lowest offset"} 0x300 1x100`,
 	"CoordinatordGroupOnBothSides":     `coordinatord_groups_on_both_sides{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordScaledAppStopped":     `coordinatord_streams_scale_stopped_by_reason{job="coordinatord",instance="a",group="g",phase="cut",reason="r"} 1x400`,
+	"CoordinatordScaledAppUnchecked":   `coordinatord_streams_scale_unchecked{job="coordinatord",instance="a",group="g",reason="r"} 1x400`,
 	"CoordinatordScalingPaused":        `coordinatord_streams_scale_factor{job="coordinatord",instance="a",group="g",phase="cut"} 1x400`,
 	"CoordinatordGroupWaiting":         `coordinatord_groups_waiting{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordGroupUnguarded":       `coordinatord_groups_unguarded{job="coordinatord",instance="a"} 1x400`,

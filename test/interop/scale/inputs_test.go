@@ -2,6 +2,7 @@ package scale
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -55,6 +56,11 @@ func TestInputs(t *testing.T) {
 			a.awaitEmpty()
 			a.settings = append(a.settings, "extra=table")
 			a.start(1)
+			a.Until("the release waits", func() error {
+				out := a.Must("groups", "describe", a.id)
+				return unless(strings.Contains(out, "this release adds a join"), "%s", out)
+			})
+			a.scale(4)
 			a.load.resume()
 			a.runsWith(8)
 			a.ends()

@@ -2,12 +2,8 @@ package scale
 
 import (
 	"errors"
-	"regexp"
-	"slices"
-	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/streams/scale/scaleclient"
-	"github.com/coordinatord/coordinatord/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -52,20 +48,8 @@ func (l *life) beginsWithOnePartition() {
 	l.write(1)
 	l.start("count")
 	l.gives("count", 1, 1)
-	out := l.Must("streams", "scale", l.id, "--factor=2", l.described.Flag(), "--assume-earliest", "--dry-run")
-	require.Contains(l.T, out, "--accept-late-records")
 	l.scaleTo(2)
 	l.hasTasks(2)
-}
-
-// alerts reports whether the metric of the alert asks for consent.
-func (l *life) alerts() bool {
-	series := regexp.MustCompile(`coordinatord_streams_scale_stopped_by_reason\{group="` + regexp.QuoteMeta(l.id) + `".*--accept-late-records.*\} 1\n`)
-	return slices.ContainsFunc(l.Daemons.Nodes, func(n *lab.Node) bool {
-		_, metrics, err := n.Get(l.T.Context(), "/metrics")
-		require.NoError(l.T, err)
-		return series.Match(metrics)
-	})
 }
 
 // With consent beforehand, the release rolls like any other.
@@ -76,36 +60,4 @@ func (l *life) rollsToWindows() {
 	l.write(1)
 	l.gives("hourly", 1, 1)
 	l.gives("count", 1, 2)
-}
-
-// The release processes nothing without consent, and can be rolled back.
-func (l *life) addsWindows() {
-	l.beginsWithOnePartition()
-	isRefused := func() {
-		l.stopAll()
-		l.write(1)
-		l.start("count,hourly")
-		remedy := "streams scale " + l.id + " --factor 2 --accept-late-records"
-		l.Until("the release is refused", func() error {
-			logged := slices.ContainsFunc(l.Daemons.Nodes, func(n *lab.Node) bool { return strings.Contains(n.Log.String(), remedy) })
-			return errors.Join(
-				unless(l.client != classic || l.host.Ask("state", l.running[0]) == "ERROR", "it runs"),
-				unless(logged, "no log has the remedy"),
-				unless(strings.Contains(l.Must("groups", "describe", l.id), remedy), "groups describe lacks the remedy"),
-				unless(l.alerts(), "there is no alert"))
-		})
-	}
-	isRefused()
-	l.stopAll()
-	l.start("count")
-	l.gives("count", 1, 2)
-	l.await("the alert has ended", func() error { return unless(!l.alerts(), "it has not") })
-	isRefused()
-	l.scaleTo(2, "--accept-late-records")
-	if l.client == classic {
-		l.stopAll()
-		l.start("count,hourly")
-	}
-	l.gives("hourly", 1, 1)
-	l.gives("count", 1, 3)
 }

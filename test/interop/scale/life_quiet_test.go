@@ -128,7 +128,7 @@ func (l *life) addsATableWithoutAChangelog() {
 	l.createNames(partitions)
 	for range 2 {
 		l.stopAll()
-		l.start("count,join")
+		l.startChecked("count,join", 2)
 		l.hasTasks(2 * partitions)
 		l.write(1)
 		l.gives("join", 2, l.rounds)

@@ -102,6 +102,12 @@ func (l *life) deployWithTasks(parts string, tasks int) {
 	l.hasTasks(tasks) // as on Kafka, only a group leader of the new release creates its topics
 }
 
+// startChecked starts a release that adds a join, and lets it run.
+func (l *life) startChecked(parts string, factor int) {
+	l.start(parts)
+	l.scaleTo(factor)
+}
+
 // resetAt runs Kafka's tool. Later results go to a new topic.
 func (l *life) resetAt(bootstrap string) {
 	l.stopAll()

@@ -33,7 +33,6 @@ func TestLife(t *testing.T) {
 		"grown-latest":    (*life).followsAGrowthWithLatest,
 		"removed-source":  (*life).isExportedWithoutASource,
 		"later-prefix":    (*life).getsAPrefixAfterARepartition,
-		"later-windows":   (*life).addsWindows,
 		"rolled-windows":  (*life).rollsToWindows,
 		"grown-expired":   (*life).followsAGrowthAfterRetention,
 		"optimized":       (*life).addsATableWithoutAChangelog,
@@ -76,7 +75,7 @@ func (l *life) addsAForeignKeyJoin() {
 	l.begins("count")
 	l.createNames(partitions + 1)
 	l.stopAll()
-	l.start("count,foreign")
+	l.startChecked("count,foreign", 2)
 	l.write(1)
 	l.gives("foreign", 2, 2)
 	l.scaleTo(4) // which divides topics that have a partition for each task
@@ -138,7 +137,7 @@ func (l *life) followsAGrowth() {
 	l.createNames(partitions + 1)
 	l.stopAll()
 	l.settings = []string{"max.task.idle.ms=1000"}
-	l.start("copy,join")
+	l.startChecked("copy,join", 4)
 	l.hasTasks(4 * (partitions + 1))
 	l.write(1)
 	l.gives("join", l.rounds, l.rounds)

@@ -14,6 +14,7 @@ import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.KTable;
@@ -30,7 +31,7 @@ import org.apache.kafka.streams.state.Stores;
 /**
  * Small applications whose results a scaling could change, all in one process. Each line on standard input is {@code start ID TOPOLOGY
  * NAME=VALUE...}, {@code stop ID} or {@code tasks ID}, and is answered by the number of that application's running tasks. {@code entries ID}
- * counts the entries of its store. A tag precedes each line, and its answer.
+ * counts the entries of its store, and {@code describe} is a {@code start} that only writes the description. A tag precedes each line, and its answer.
  */
 public final class Ordinary {
   /** Reads keys in several forms and writes one, as a serde of JSON does. It ignores all that follows a semicolon. */
@@ -48,8 +49,14 @@ public final class Ordinary {
     for (String line; (line = lines.readLine()) != null;) {
       String[] tagged = line.split(" ", 2);
       String[] words = tagged[1].split(" ");
+      if (words[0].equals("describe")) {
+        answers.println(tagged[0] + " " + topology(words, new Properties()).describe().subtopologies().size());
+        continue;
+      }
       if (words[0].equals("start")) {
-        applications.put(words[1], start(words));
+        Properties settings = new Properties();
+        applications.put(words[1], new KafkaStreams(topology(words, settings), settings));
+        applications.get(words[1]).start();
       }
       KafkaStreams streams = applications.get(words[1]);
       if (words[0].equals("stop")) {
@@ -74,8 +81,7 @@ public final class Ordinary {
     return entries;
   }
 
-  private static KafkaStreams start(String[] words) {
-    Properties settings = new Properties();
+  private static Topology topology(String[] words, Properties settings) {
     settings.put(StreamsConfig.APPLICATION_ID_CONFIG, words[1]);
     settings.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Lenient.class);
     settings.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
@@ -86,9 +92,7 @@ public final class Ordinary {
     StreamsBuilder builder = new StreamsBuilder();
     String topic = settings.getProperty("topic");
     results(words[2], builder, topic).mapValues(value -> String.valueOf(value)).to(topic + "-results");
-    KafkaStreams streams = new KafkaStreams(Streams.described(builder.build(settings), settings), settings);
-    streams.start();
-    return streams;
+    return Streams.described(builder.build(settings), settings);
   }
 
   private static KStream<String, ?> results(String topology, StreamsBuilder builder, String topic) {
@@ -118,6 +122,27 @@ public final class Ordinary {
         input.groupBy((user, page) -> page, Grouped.as("pages")).count(Materialized.as("totals"));
         yield byKey(input.groupByKey().windowedBy(minutes).count(Materialized.as("state")));
       }
+      case "count+join", "count+repartitioned-join" -> {
+        input.groupByKey().count(Materialized.as("state"));
+        KTable<String, String> names = topology.equals("count+join") ? builder.table(topic + "-names", Materialized.as("names"))
+            : builder.<String, String>stream(topic + "-names").repartition().toTable(Materialized.as("rewritten-names"));
+        yield input.leftJoin(names, (value, name) -> name == null ? "missed" : "joined");
+      }
+      case "count+windows" -> {
+        input.groupByKey().count(Materialized.as("state"));
+        yield input.groupBy((user, page) -> user, Grouped.as("users")).windowedBy(minutes).count(Materialized.as("minutes"))
+            .toStream((window, count) -> window.key()).mapValues(count -> "windowed");
+      }
+      case "count+totals" -> {
+        input.groupByKey().count(Materialized.as("state"));
+        yield input.groupBy((user, page) -> user).count(Materialized.as("totals")).toStream().mapValues(count -> "total");
+      }
+      case "count+processor" -> input.groupByKey().count(Materialized.as("state")).toStream().processValues(() -> new ContextualFixedKeyProcessor<String, Long, String>() {
+        @Override
+        public void process(FixedKeyRecord<String, Long> record) {
+          context().forward(record.withValue("processed"));
+        }
+      });
       default -> throw new IllegalArgumentException(topology);
     };
   }

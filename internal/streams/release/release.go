@@ -1,0 +1,208 @@
+// Package release derives the traits of a Kafka Streams release from what each protocol shows of it, and says which of them are risky in
+// an application that is scaled. See [scale.App.Judge] for what follows from them.
+//
+// Some additions are never risky. A new store begins empty in each task, with or without a changelog, and a new repartition topic has a real
+// partition for each task.
+package release
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/streams/description"
+	"github.com/coordinatord/coordinatord/internal/streams/fkjoin"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
+)
+
+// collector gathers traits in any order.
+type collector struct{ all, risky []scale.Trait }
+
+func (c *collector) add(t scale.Trait, risky bool) {
+	c.all = append(c.all, t)
+	if risky {
+		c.risky = append(c.risky, t)
+	}
+}
+
+// reads adds the inputs of a sub-topology.
+func (c *collector) reads(inputs []string, riskyTogether bool) {
+	for _, name := range inputs {
+		c.add(scale.Trait{Kind: scale.Reads, Name: name}, false)
+	}
+	if len(inputs) > 1 {
+		c.add(scale.Trait{Kind: scale.Merges, Topics: inputs}, riskyTogether)
+	}
+}
+
+func (c *collector) release() scale.Release {
+	return scale.Release{Traits: scale.Traits{}.With(c.all...), Risky: scale.Traits{}.With(c.risky...)}
+}
+
+func sorted(names []string) []string { return slices.Sorted(slices.Values(names)) }
+
+// Changelog returns the topic in which an application logs a store.
+func Changelog(app, store string) string { return app + "-" + store + "-changelog" }
+
+// OfStreamsGroup returns the release of a streams group. sent has the descriptions of its members, with nil for one that sends none.
+func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.Description) scale.Release {
+	var c collector
+	var described []*description.Description
+	inputs, topics := t.Inputs(), t.Topics()
+	for _, d := range sent {
+		if d == nil {
+			continue
+		}
+		d = d.Renamed(func(topic string) string {
+			if internal := app.Name + "-" + topic; slices.Contains(inputs, internal) && !slices.Contains(inputs, topic) {
+				return internal
+			}
+			return topic
+		})
+		described = append(described, d)
+		for i := range d.Subtopologies {
+			for _, trait := range ofNodes(app.Name, d, &d.Subtopologies[i]) {
+				c.add(trait, !app.KeepsWhole(trait.Topics))
+			}
+			c.all = append(c.all, Unlogged(app, &d.Subtopologies[i], func(topic string) bool { return slices.Contains(topics, topic) })...)
+		}
+	}
+	complete := len(sent) > 0 && len(described) == len(sent)
+	for i := range t.Subtopologies {
+		sub := &t.Subtopologies[i]
+		c.reads(sorted(sub.Inputs()), false)
+		for _, join := range sub.Copartitions {
+			if joined := sorted(slices.Concat(sub.Joined(join))); len(joined) > 1 {
+				c.add(scale.Trait{Kind: scale.Joins, Topics: joined}, !app.KeepsWhole(sub.Inputs()))
+			}
+		}
+		for _, log := range sub.Changelogs {
+			if slices.Contains(sub.Sources, log.Name) { // see topology.optimization
+				continue
+			}
+			c.add(scale.Trait{Kind: scale.Stores, Name: log.Name}, false)
+			if !slices.ContainsFunc(log.Configs, func(c topology.Config) bool { return scale.KeepsWindows(c.Key, c.Value) }) {
+				continue
+			}
+			late := !complete && followsMultiplied(app, t, sub) ||
+				slices.ContainsFunc(described, func(d *description.Description) bool {
+					return LateThrough(app, d, storeOf(app.Name, d, log.Name)) != ""
+				})
+			c.add(WindowsOf(app.Name, log.Name, sub.Inputs()), late && !app.AcceptsLate)
+		}
+	}
+	r := c.release()
+	r.Described = complete
+	return r
+}
+
+func storeOf(app string, d *description.Description, changelog string) string {
+	for _, store := range d.Stores() {
+		if Changelog(app, store) == changelog {
+			return store
+		}
+	}
+	return ""
+}
+
+// followsMultiplied reports whether a sub-topology may get records from tasks that a scaling has multiplied.
+func followsMultiplied(app *scale.App, t *topology.Topology, sub *topology.Subtopology) bool {
+	return slices.ContainsFunc(t.Upstream(sub), func(writer *topology.Subtopology) bool { return slices.ContainsFunc(writer.Inputs(), app.Multiplies) })
+}
+
+// LateThrough returns a topic through which the records of multiplied tasks reach a store; "" if there is none.
+func LateThrough(app *scale.App, d *description.Description, store string) string {
+	for _, topic := range d.Before(store) {
+		if slices.ContainsFunc(d.Upstream(topic), app.Multiplies) {
+			return topic
+		}
+	}
+	return ""
+}
+
+// WindowsOf returns the trait of windows in a changelog whose tasks have these inputs.
+func WindowsOf(app, changelog string, inputs []string) scale.Trait {
+	topics := slices.DeleteFunc(sorted(inputs), func(name string) bool { return !scale.IsRepartitionTopic(app, name) })
+	return scale.Trait{Kind: scale.Windows, Name: changelog, Topics: slices.Concat(topics)}
+}
+
+// OfClassicGroup returns the release of a classic group. assigned has the inputs of each sub-topology that an assignment has shown.
+// partitions returns the real size of a topic.
+func OfClassicGroup(app *scale.App, subscribed []string, assigned [][]string, partitions func(topic string) int32) scale.Release {
+	var c collector
+	for _, name := range subscribed {
+		// A group leader that joins a kept input with a divided one fails before its assignment could show that.
+		mayJoinKept := app.Input(name) == nil && !scale.IsRepartitionTopic(app.Name, name) && slices.ContainsFunc(app.Inputs, func(in scale.Input) bool {
+			return in.Kept == 1 && !in.Retired && in.Partitions == partitions(name)
+		})
+		c.add(scale.Trait{Kind: scale.Reads, Name: name}, mayJoinKept || fkjoin.IsRepartitionTopic(name) && scale.IsRepartitionTopic(app.Name, name))
+	}
+	for _, inputs := range assigned {
+		c.reads(inputs, !app.KeepsWhole(inputs))
+	}
+	r := c.release()
+	r.Classic, r.Partial = true, !slices.Equal(subscribed, sorted(slices.Concat(assigned...)))
+	return r
+}
+
+// OfDescription returns the traits that a description with Kafka's topic names shows. It does not show which stores have windows.
+func OfDescription(app string, d *description.Description) scale.Traits {
+	var c collector
+	for i := range d.Subtopologies {
+		sub := &d.Subtopologies[i]
+		c.reads(sub.Inputs(), false)
+		c.all = append(c.all, ofNodes(app, d, sub)...)
+		for _, store := range sub.Stores() {
+			c.add(scale.Trait{Kind: scale.Stores, Name: Changelog(app, store)}, false)
+		}
+		if len(sub.Inputs()) > 1 && slices.ContainsFunc(sub.Stores(), d.Shared) {
+			c.add(scale.Trait{Kind: scale.Joins, Topics: sub.Inputs()}, false)
+		}
+	}
+	return c.release().Traits
+}
+
+// Unlogged returns the stores without a changelog that a release adds to a sub-topology with divided tasks. They work, but an undo cannot
+// merge them. logged reports whether the application has a changelog.
+func Unlogged(app *scale.App, sub *description.Subtopology, logged func(changelog string) bool) (traits []scale.Trait) {
+	for _, store := range sub.Stores() {
+		name := Changelog(app.Name, store)
+		isNew := !app.Releases.Checked.Covers(scale.Trait{Kind: scale.Stores, Name: name})
+		if isNew && !logged(name) && sub.MayRestoreFrom(store) == "" && !app.KeepsWhole(sub.Inputs()) {
+			traits = append(traits, scale.Trait{Kind: scale.Forgets, Name: store})
+		}
+	}
+	return traits
+}
+
+// ofNodes returns the traits that nothing but a description shows.
+func ofNodes(app string, d *description.Description, sub *description.Subtopology) (traits []scale.Trait) {
+	processors := Processors(sub)
+	for _, name := range sub.Unknown() {
+		traits = append(traits, processors[name])
+	}
+	outputs := d.Outputs()
+	for _, name := range sub.Inputs() {
+		if slices.Contains(outputs, name) && !scale.IsRepartitionTopic(app, name) {
+			traits = append(traits, scale.Trait{Kind: scale.Writes, Name: name, Topics: sub.Inputs()})
+		}
+	}
+	return traits
+}
+
+var generatedNumber = regexp.MustCompile(`-\d{10}$`)
+
+// Processors returns the trait of each of [description.Subtopology.Unknown]. The number in a generated name shifts with each operator before
+// it, so such a processor is known by its kind, its stores and its place among its like.
+func Processors(sub *description.Subtopology) map[string]scale.Trait {
+	traits, alike, unknown := map[string]scale.Trait{}, map[string]int{}, sub.Unknown()
+	for i := range sub.Nodes {
+		if n := &sub.Nodes[i]; slices.Contains(unknown, n.Name) {
+			name := fmt.Sprint(generatedNumber.ReplaceAllString(n.Name, ""), " ", n.Stores)
+			alike[name]++
+			traits[n.Name] = scale.Trait{Kind: scale.Runs, Name: fmt.Sprint(name, " ", alike[name]), Topics: sub.Inputs()}
+		}
+	}
+	return traits
+}
