@@ -39,6 +39,23 @@ var (
 	traits         = append([]trait{otherStoreBytes, lateRecords, otherJoinBytes, orderWithoutKeys, otherPartitioner}, operatorTraits...)
 )
 
+// A shape is a branch whose danger only the description of the topology shows.
+type shape string
+
+const (
+	unloggedState  shape = "state in a store without a changelog"
+	unloggedCache  shape = "a cache without a changelog"
+	scanning       shape = "a processor that scans its store"
+	readsNeighbour shape = "a processor that reads the entry of another key"
+	ownTopic       shape = "a topic that the application writes itself"
+	ownPartitioner shape = "such a topic with a partitioner of its own"
+)
+
+var shapes = []shape{unloggedState, ownTopic, scanning, unloggedCache, ownPartitioner, readsNeighbour}
+
+// oddSize is that of no input at any factor, so that the classic protocol can keep the readers of such a topic alone.
+const oddSize = 5
+
 // phases are those that each scaling has.
 var phases = []scale.Phase{scale.Copying, scale.Draining, scale.Cut, scale.Copied, scale.Shown}
 
@@ -52,6 +69,8 @@ type scenario struct {
 	wiped        bool     // the backlog meets an empty disk
 	releaseFirst bool     // the second release precedes the second scaling, if it leaves something to scale
 	trait        trait    // of the first release
+	shape        shape    // likewise
+	rewinds      bool     // its undo has --rewind
 	changes      []string // of the second release
 
 	nodes    []node // of both releases, by id; the first input is node 0
@@ -61,19 +80,20 @@ type scenario struct {
 type generator struct {
 	*rand.Rand
 	*scenario
+	plain bool // its first release must be one for which [isPlain] holds
 }
 
 func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
 func (g generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
-// generate returns the scenario of a seed. Guarantees, phases and traits take turns, so that any 40 seeds in a row have them all.
+// generate returns the scenario of a seed. Guarantees, phases, traits and shapes take turns, so that any 40 seeds in a row have them all.
 func generate(seed int, protocol string) *scenario {
-	g := generator{rand.New(rand.NewPCG(uint64(seed), 0)), new(scenario)}
+	g := generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), scenario: new(scenario)}
 	*g.scenario = scenario{
 		protocol: protocol, guarantee: []string{"at_least_once", "exactly_once_v2"}[seed/2%2], partitions: pick(g, 1, 2, 3), cached: g.oneIn(2),
 		encoding: pick(g, "string", "json", "int", "long", "framed"), stores: pick(g, "InMemory", "InMemory", "RocksDB"),
-		threads: pick(g, 1, 2), keyless: g.oneIn(6), librdkafka: g.oneIn(4), wiped: g.oneIn(2), releaseFirst: g.oneIn(2),
+		threads: pick(g, 1, 2), keyless: g.oneIn(6), librdkafka: g.oneIn(4), wiped: g.oneIn(2), releaseFirst: g.oneIn(2), rewinds: seed%2 == 0,
 	}
 	factor := pick(g, 2, 2, 3, 4)
 	g.scalings = [2]scaling{{factor: factor, stopped: g.oneIn(4)}, {factor: 2 * factor, stopped: g.oneIn(2)}}
@@ -82,8 +102,14 @@ func generate(seed int, protocol string) *scenario {
 	if seed/2%3 == 1 { // a store that begins empty need not be divided
 		added, g.keyless = operatorTraits[seed/6%len(operatorTraits)], false
 	}
-	if turn := 2 * seed / 7; turn != 2*(seed+1)/7 {
+	switch turn := 2 * seed / 7; {
+	case turn != 2*(seed+1)/7:
 		g.prepare(traits[turn%len(traits)])
+	case seed%7 == 0:
+		g.plain, g.keyless = true, false
+	default:
+		g.shape = shapes[(seed-turn-seed/7)/2%len(shapes)]
+		g.keyless = g.keyless && g.shape != readsNeighbour
 	}
 	g.source("stream", flow{Keys: inputKeys, librdkafka: g.librdkafka})
 	if g.trait != "" {
@@ -91,9 +117,13 @@ func generate(seed int, protocol string) *scenario {
 	} else if !g.oneIn(4) {
 		g.branch()
 	}
+	if g.shape != "" {
+		g.form(g.shape)
+	}
 	last := len(g.nodes)
 	g.branch()
 	g.releases[0] = slices.Clone(g.nodes)
+	g.plain = false
 	g.release(last, added)
 	return g.scenario
 }
@@ -203,7 +233,7 @@ func (g generator) deriveFlow(n *node) {
 		n.FirstKey, n.Keys = n.FirstKey+pick(g, 0, 100, 100), keys
 		n.rekeyed = true
 	}
-	if n.is("repartition", "fixedRepartition") || n.rekeyed && (n.storeKind() != "" || n.is("joinTable", "leftJoinTable", "joinVersioned")) {
+	if n.is("repartition", "fixedRepartition") || n.isOwnTopic() || n.rekeyed && (n.storeKind() != "" || n.is("joinTable", "leftJoinTable", "joinVersioned")) {
 		n.beginsPart = true
 		n.shuffled = n.shuffled || n.rekeyed
 		n.rekeyed, n.repartitioned = false, true
@@ -221,10 +251,18 @@ func (g generator) deriveFlow(n *node) {
 
 // branch adds a path from the first input to the results.
 func (g generator) branch() {
-	n := g.nodes[0]
+	before, n := len(g.nodes), g.nodes[0]
 	if g.keyless {
 		n = g.apply(n, "map")
 	}
+	if g.complete(n); g.plain && !isPlain(g.nodes) {
+		g.nodes = g.nodes[:before]
+		g.branch()
+	}
+}
+
+// complete adds a path from a node to the results.
+func (g generator) complete(n node) {
 	for range g.IntN(4) {
 		ops := []string{
 			"filter", "mapValues", "flatMapValues", "split", "merge", "selectKey", "selectKey", "map", "repartition", "fixedRepartition",
@@ -292,10 +330,51 @@ func (g generator) exhibit(o trait) {
 	}
 }
 
+// form adds the branch of a shape.
+func (g generator) form(o shape) {
+	input, rekey := g.nodes[0], pick(g, "selectKey", "map")
+	if g.keyless {
+		rekey = "map"
+	}
+	behindOddSize := func(op string) node {
+		topic := g.apply(input, rekey, op)
+		g.nodes[topic.ID].Partitions = oddSize
+		return topic
+	}
+	switch o {
+	case unloggedState:
+		switch {
+		case g.oneIn(2):
+			input = behindOddSize("through")
+		case g.keyless || g.oneIn(2):
+			input = g.apply(input, rekey)
+		}
+		g.apply(input, "unloggedCount")
+	case unloggedCache:
+		if g.keyless {
+			input = g.apply(input, rekey, "repartition")
+		}
+		g.apply(input, "cache", "reduce", "to")
+	case scanning:
+		if g.oneIn(2) {
+			g.apply(behindOddSize("through"), "total")
+		} else {
+			g.apply(input, rekey, "repartition", "total")
+		}
+	case readsNeighbour: // only the input has one order of all keys
+		g.apply(input, "neighbour", "selectKey", "reduce", "to")
+	case ownTopic:
+		g.complete(g.apply(input, rekey, "through"))
+	case ownPartitioner:
+		g.apply(behindOddSize("partitionedThrough"), "count", "to")
+	}
+}
+
 func (s *scenario) String() string {
 	return strings.Join([]string{
 		fmt.Sprintf("%s, %s, %s keys, %s, partitions=%d scalings=%v threads=%d", s.protocol, s.guarantee, s.encoding, s.stores, s.partitions, s.scalings, s.threads),
-		fmt.Sprintf("cached=%t keyless=%t librdkafka=%t wiped=%t releaseFirst=%t trait=%q", s.cached, s.keyless, s.librdkafka, s.wiped, s.releaseFirst, s.trait),
+		fmt.Sprintf("cached=%t keyless=%t librdkafka=%t wiped=%t releaseFirst=%t rewinds=%t", s.cached, s.keyless, s.librdkafka, s.wiped, s.releaseFirst, s.rewinds),
+		fmt.Sprintf("trait=%q shape=%q", s.trait, s.shape),
 		fmt.Sprint("first release: ", s.releases[0]),
 		fmt.Sprint("second release: ", s.changes, s.releases[1]),
 	}, "\n")

@@ -29,7 +29,7 @@ func TestTheSeedsHaveEachOperatorAndTrait(t *testing.T) {
 		seen[s.trait]++
 		whole, part := s.wholeParts(s.releases[0]), parts(s.releases[0])
 		for _, n := range s.releases[0] {
-			if !whole[part[n.ID]] || s.mustScale(s.releases[0]) && n.is("fixedRepartition", "versionedTable", "joinVersioned") {
+			if !whole[part[n.ID]] || s.mustScale(s.releases[0]) && (n.isObstacle() || n.is("joinVersioned")) {
 				scaled[n.Op] = true
 			}
 		}
@@ -41,6 +41,25 @@ func TestTheSeedsHaveEachOperatorAndTrait(t *testing.T) {
 	for _, op := range regexp.MustCompile(`case "(\w+)"`).FindAllStringSubmatch(string(composer), -1) {
 		assert.True(t, scaled[op[1]], "no scaled application has %s", op[1])
 	}
+}
+
+func TestFortySeedsHaveEachShapeWithEachUndo(t *testing.T) {
+	type turn struct {
+		shape   shape
+		rewinds bool
+	}
+	seen, plain := map[turn]bool{}, 0
+	for seed := 1; seed <= 40; seed++ {
+		s := generate(seed, "streams")
+		if s.mustScale(s.releases[0]) {
+			seen[turn{s.shape, s.rewinds}] = true
+			if isPlain(s.releases[0]) {
+				plain++
+			}
+		}
+	}
+	require.Len(t, seen, 2*(len(shapes)+1))
+	require.GreaterOrEqual(t, plain, 5)
 }
 
 func TestTheGuideListsEachReason(t *testing.T) {

@@ -15,12 +15,25 @@ func (r *run) input(n node) string { return fmt.Sprint(r.inputPrefix(), n.ID) }
 
 // createInputs creates the topics of the sources among the nodes, and fills the tables that have each key.
 func (r *run) createInputs(nodes []node) {
+	r.subject.createOwnTopics(nodes)
+	r.reference.createOwnTopics(nodes)
 	for _, n := range nodes {
 		if n.isSource() {
 			r.CreateTopic(r.input(n), testbed.Topic{Partitions: int32(r.partitions)})
 		}
 		if r.hasEachKey(n) {
 			r.Produce(r.producer, r.records(n, 0))
+		}
+	}
+}
+
+// ownTopic returns the topic through which a node of an application passes its records. Composer.java has the same name.
+func (a *application) ownTopic(n node) string { return fmt.Sprint(a.id, "-node", n.ID) }
+
+func (a *application) createOwnTopics(nodes []node) {
+	for _, n := range nodes {
+		if n.isOwnTopic() {
+			a.CreateTopic(a.ownTopic(n), testbed.Topic{Partitions: int32(n.Partitions)})
 		}
 	}
 }

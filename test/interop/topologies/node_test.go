@@ -14,8 +14,8 @@ type node struct {
 	From, With int  // the ids of its operands
 	Named      bool // otherwise Kafka Streams generates the names of its topics
 	Grace      time.Duration
-	Partitions int  // of a repartition topic of fixed size
-	beginsPart bool // it reads its first operand from a repartition topic
+	Partitions int  // of a repartition topic of fixed size, or a topic of the application's own
+	beginsPart bool // it reads its first operand from a repartition topic, or a topic of the application's own
 	flow
 }
 
@@ -38,7 +38,26 @@ func (n node) isForeignKeyJoin() bool { return n.is("foreignKeyJoin", "leftForei
 
 // hidesItsKind reports whether the node has a processor of its own, or one with a given name.
 func (n node) hidesItsKind() bool {
-	return n.is("process", "compositeKeys", "joinVersioned") || n.Named && n.is("suppress", "suppressSessions", "suppressTable", "leftForeignKeyJoin")
+	return n.is("process", "compositeKeys", "joinVersioned", "cache") || n.readsOtherKeys() ||
+		n.Named && n.is("suppress", "suppressSessions", "suppressTable", "leftForeignKeyJoin")
+}
+
+func (n node) readsOtherKeys() bool { return n.is("total", "neighbour") }
+
+func (n node) isUnlogged() bool { return n.is("unloggedCount", "cache") }
+
+// isOwnTopic reports whether the node writes a topic that its operator has created, and reads it again.
+func (n node) isOwnTopic() bool { return n.is("through", "partitionedThrough") }
+
+// isObstacle reports whether the node's part cannot be divided, whatever its input.
+func (n node) isObstacle() bool {
+	return n.is("fixedRepartition", "versionedTable", "unloggedCount", "partitionedThrough") || n.readsOtherKeys()
+}
+
+// isPlain reports whether a release has only the DSL's keyed operators with their usual stores, and no repartition topic or Named node.
+// A name for a store is not one for its node.
+func isPlain(release []node) bool {
+	return !slices.ContainsFunc(release, func(n node) bool { return n.hidesItsKind() || n.isObstacle() || n.beginsPart || n.isForeignKeyJoin() })
 }
 
 func (n node) hasFixedSize() bool { return n.is("fixedRepartition") }
@@ -50,7 +69,8 @@ func has(release []node, ops ...string) bool {
 // storeKind returns the true value of --store for the node's stores, or "" if it has none with the keys of its records.
 func (n node) storeKind() string {
 	switch n.Op {
-	case "table", "process", "count", "reduce", "aggregate", "toTable", "cogroup", "regroup", "filterTable", "joinTables", "suppressTable":
+	case "table", "process", "count", "reduce", "aggregate", "toTable", "cogroup", "regroup", "filterTable", "joinTables", "suppressTable",
+		"unloggedCount", "total", "neighbour":
 		return "key-value"
 	case "tumbling", "hopping", "sliding", "onWindowClose", "suppress", "joinStream", "leftJoinStream", "outerJoinStream", "leftJoinHalves", "outerJoinHalves":
 		return "window"

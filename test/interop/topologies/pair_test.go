@@ -59,7 +59,8 @@ type pair struct {
 	described          testbed.Description // of the subject
 	asked              bool                // the operator vouches only for the names that a refusal asks about
 	factor             int
-	tasks              tasks // that the subject must have
+	ignored            []string // the beginnings of the results that are no longer compared
+	tasks              tasks    // that the subject must have
 }
 
 func newPair(t *testing.T, h host, name string, s setup, work workload) *pair {
@@ -205,7 +206,9 @@ func (r *pair) compare(moment string) {
 // The examples that emit by stream time stay within that delay.
 func (r *pair) due(a *application) results {
 	all, recent := a.read(), r.epoch.Add(time.Duration(r.round-6)*time.Minute)
-	maps.DeleteFunc(all, func(key string, _ int64) bool { return a.delayed[key].After(recent) })
+	maps.DeleteFunc(all, func(key string, _ int64) bool {
+		return a.delayed[key].After(recent) || slices.ContainsFunc(r.ignored, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	})
 	return all
 }
 

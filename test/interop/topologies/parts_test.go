@@ -59,7 +59,7 @@ func (s *scenario) obstructed(release []node) map[int]bool {
 		whole[part[0]] = true
 	}
 	for _, n := range release {
-		if n.is("fixedRepartition", "versionedTable") {
+		if n.isObstacle() {
 			whole[part[n.ID]] = true
 		}
 	}

@@ -42,6 +42,9 @@ func (c claim) program() string {
 	return flagIf(c.node.is("compositeKeys") && (!c.spaced() || c.node.repartitioned), "--store-key="+store+"="+c.host.storeKeys(c.encoding))
 }
 
+// isPlacedByTheApplication reports whether a store lies behind a topic with a partitioner of the application's own.
+func (c claim) isPlacedByTheApplication() bool { return c.nodes[c.node.From].is("partitionedThrough") }
+
 func (c claim) mayGetLateRecords() bool {
 	return (c.node.hasWindows() || c.node.is("versionedTable")) && (c.node.repartitioned || sharesPart(c.release, c.node, func(n node) bool {
 		return n.repartitioned && n.is("joinVersioned") && n.With == c.node.ID
@@ -49,10 +52,16 @@ func (c claim) mayGetLateRecords() bool {
 }
 
 // offered returns a flag with the names that the refusal lists.
-func offered(flag string) func(claim) string {
-	return func(c claim) string {
-		return flag + "=" + strings.TrimSuffix(regexp.MustCompile(`add ` + flag + ` (\S+)`).FindStringSubmatch(c.line)[1], ".")
+func (c claim) offered(flag string) string {
+	return flag + "=" + strings.TrimSuffix(regexp.MustCompile(`add ` + flag + ` (\S+)`).FindStringSubmatch(c.line)[1], ".")
+}
+
+// processors returns the nodes that the refusal asks about.
+func (c claim) processors() (nodes []node) {
+	for name := range strings.SplitSeq(c.offered("--per-key"), ",") {
+		nodes = append(nodes, c.nodes[nodeID(name)])
 	}
+	return nodes
 }
 
 func operator(op string) func(claim) bool { return func(c claim) bool { return c.node.is(op) } }
@@ -67,14 +76,27 @@ func flagIf(truthful bool, flag string) string {
 var reasons = []reason{
 	{
 		name: "a processor is not known to use only its key", message: `has processors of the application's own`, guide: "--per-key",
-		holds: func(c claim) bool { return slices.ContainsFunc(c.release, node.hidesItsKind) }, flag: offered("--per-key"),
+		holds: func(c claim) bool { return len(slices.DeleteFunc(c.processors(), node.hidesItsKind)) == 0 },
+		flag: func(c claim) string {
+			return flagIf(!slices.ContainsFunc(c.processors(), node.readsOtherKeys), c.offered("--per-key"))
+		},
+	},
+	{
+		name: "a store has no changelog", message: `the store (\S+) has no changelog`, guide: "stores without a changelog",
+		holds: func(c claim) bool { return c.node.isUnlogged() },
+		flag:  func(c claim) string { return flagIf(c.node.is("cache"), "--accept-state-loss="+c.name) },
+	},
+	{
+		name: "the application writes an input", message: `the application writes its input (\S+) itself`, guide: "both writes and reads",
+		holds: func(c claim) bool { return c.node.isOwnTopic() },
+		flag:  func(c claim) string { return flagIf(c.node.is("through"), "--input="+c.name+"=resize") },
 	},
 	{
 		name: "the description lacks a topic", message: `the description lacks`, guide: "--assume-removed",
 		holds: func(c claim) bool {
 			return c.protocol == "classic" && !slices.Equal(c.release, c.releases[0]) && c.changes[0] != "keep"
 		},
-		flag: offered("--assume-removed"),
+		flag: func(c claim) string { return c.offered("--assume-removed") },
 	},
 	{
 		name: "a repartition topic may have a size or partitioner of its own", message: `cannot tell how the repartition topic (\S+) is partitioned`,
@@ -89,7 +111,7 @@ var reasons = []reason{
 		holds: func(c claim) bool { return c.node.storeKind() != "" || c.node.is("compositeKeys", "versionedTable") },
 		// The operator knows the code, not the bytes that producers write.
 		flag: func(c claim) string {
-			return cmp.Or(c.program(), flagIf(c.node.storeKind() != "", c.declaration(c.name)))
+			return cmp.Or(c.program(), flagIf(c.node.storeKind() != "" && !c.isPlacedByTheApplication(), c.declaration(c.name)))
 		},
 	},
 	{
@@ -120,7 +142,8 @@ var reasons = []reason{
 	},
 	{
 		name: "entries are not where the default partitioner puts them", message: `the topic (\S+) cannot be divided by key: .* not where the default partitioner`,
-		guide: "entries in another partition than their key", holds: claim.hasOtherKeys, flag: claim.program,
+		guide: "entries in another partition than their key",
+		holds: func(c claim) bool { return c.hasOtherKeys() || c.isPlacedByTheApplication() }, flag: claim.program,
 	},
 	{
 		name: "a store has had a program", message: `the store (\S+) has keys of its own, so each`, guide: "--store-key",
@@ -175,13 +198,41 @@ func (r *run) declaration(store string) string {
 }
 
 // checkConsent fails the test unless the command has asked for consent wherever results could change, even if these do not.
-func (r *run) checkConsent(flags []string) {
-	whole, part := r.wholeParts(r.release), parts(r.release)
-	if whole[part[0]] {
+func (r *run) checkConsent(p plan) {
+	divided, part := map[int]bool{}, parts(r.release)
+	for topic, before := range p.before {
+		divided[r.reader(r.release, topic)] = p.tasks[topic] > before
+	}
+	for _, n := range r.release {
+		if divided[part[0]] && n.shuffled && n.hasWindowsBehindRepartition() {
+			assert.Contains(r.T, p.flags, "--accept-late-records")
+		}
+		if !divided[part[n.ID]] {
+			continue
+		}
+		if n.hidesItsKind() {
+			assert.Regexp(r.T, fmt.Sprintf(`--per-key=\S*(node%d\D|-%08[1]d\d\d)`, n.ID), p.flags)
+		}
+		if n.isUnlogged() {
+			assert.Contains(r.T, p.flags, fmt.Sprint("--accept-state-loss=node", n.ID))
+		}
+		if n.isOwnTopic() {
+			assert.Contains(r.T, p.flags, "--input="+r.subject.ownTopic(n)+"=resize")
+		}
+	}
+}
+
+// checkPlain requires that a plain application with sound keys needs no flag but --factor and --topology. Only producers with another
+// partitioner cause a question, which no description can answer.
+func (r *run) checkPlain(flags []string) {
+	if !isPlain(r.releases[0]) || !slices.Equal(r.release, r.releases[0]) || r.spaced() {
 		return
 	}
-	if slices.ContainsFunc(r.release, func(n node) bool { return n.shuffled && n.hasWindowsBehindRepartition() }) {
-		assert.Contains(r.T, flags, "--accept-late-records")
+	const other = "--assume-no-stream-partitioner"
+	if r.librdkafka && r.partitions > 1 && slices.Equal(flags, []string{other}) {
+		r.tally.add("scalings of plain applications", "with "+other)
+	} else if assert.Empty(r.T, flags, "a plain application needs flags") {
+		r.tally.add("scalings of plain applications", "without a flag")
 	}
 }
 

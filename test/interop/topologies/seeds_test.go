@@ -63,8 +63,7 @@ func playSeed(t *testing.T, h host, seed int, protocol string, counts *tally) {
 	s := generate(seed, protocol)
 	t.Log(s)
 	r := newRun(t, h, fmt.Sprint(protocol, seed), s)
-	r.tally, r.rewinds = counts, seed%2 == 0
-	r.asked = true
+	r.tally, r.asked = counts, true
 	if played := r.play(); !t.Failed() {
 		outcome = played
 	}
@@ -77,7 +76,6 @@ type run struct {
 	tally   *tally
 	release []node
 	kept    bool // some part has been left whole
-	rewinds bool // its undo has --rewind
 }
 
 func newRun(t *testing.T, h host, name string, s *scenario) *run {
@@ -98,6 +96,9 @@ func (r *run) play() (outcome string) {
 	r.subject.settings["num.stream.threads"] = r.threads
 	if r.wiped {
 		r.subject.replaceDisk()
+		if has(r.release, "unloggedCount") { // both must lose that state
+			r.reference.replaceDisk()
+		}
 	}
 	r.restartWithBacklog(31)
 	r.compare("after the backlog")
@@ -177,8 +178,9 @@ func (r *run) scale(s scaling) bool {
 		return false
 	}
 	if r.factor == 1 {
-		r.checkConsent(plan.flags)
+		r.checkConsent(plan)
 	}
+	r.checkPlain(plan.flags)
 	if s.killed != scale.None {
 		r.tally.add("killed commands", s.killed.String())
 	}

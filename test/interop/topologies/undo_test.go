@@ -2,9 +2,11 @@ package topologies
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -42,6 +44,7 @@ func (r *run) streamsUndo(flags ...string) (refusal string) {
 		}
 		return nil
 	})
+	r.T.Logf("%s streams undo %q: %s", time.Now().Format(time.TimeOnly), flags, out)
 	if err == nil {
 		return ""
 	}
@@ -75,11 +78,21 @@ func (r *run) startAtKafka() {
 // rewind also rolls the release back. The subject must then end as an application that has only ever had the first release, on plain Kafka.
 // It writes its results since the first scaling again, so those from before that and the new ones together must be complete.
 func (r *run) rewind() {
-	require.Empty(r.T, r.streamsUndo("--rewind"))
+	flags := []string{"--rewind"}
+	for _, n := range r.nodes {
+		if n.isOwnTopic() {
+			flags = append(flags, "--own-topic="+r.subject.ownTopic(n))
+		}
+		if n.is("unloggedCount") { // no backup has that state, and the command says so
+			r.ignored = append(r.ignored, fmt.Sprintf("entry of node %d:", n.ID))
+		}
+	}
+	require.Empty(r.T, r.streamsUndo(flags...))
 	r.tally.add("undone", "rewound")
 	r.release = r.releases[0]
 	r.reference.stop()
 	r.reference = r.newApplication("fresh", r.Kafka.Bootstrap(), "classic")
+	r.reference.createOwnTopics(r.release)
 	if has(r.releases[1], "globalTable") { // see deploy
 		r.subject.replaceDisk()
 	}

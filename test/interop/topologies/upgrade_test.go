@@ -53,7 +53,7 @@ func TestScaledByAnEarlierRelease(t *testing.T) {
 
 // upgradedScenario has a store of each kind that v0.4.0 divides, and a repartition topic.
 func upgradedScenario(s setup) *scenario {
-	g := generator{rand.New(rand.NewPCG(1, 0)), &scenario{setup: s}}
+	g := generator{Rand: rand.New(rand.NewPCG(1, 0)), scenario: &scenario{setup: s}}
 	input := g.source("stream", flow{Keys: inputKeys})
 	g.apply(input, "aggregate", "regroup", "to")
 	g.apply(input, "tumbling")

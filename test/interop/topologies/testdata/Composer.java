@@ -3,6 +3,9 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
 import java.util.function.BiFunction;
 import org.apache.kafka.common.serialization.Serde;
 import org.apache.kafka.common.serialization.Serdes;
@@ -26,9 +29,13 @@ import org.apache.kafka.streams.kstream.Suppressed;
 import org.apache.kafka.streams.kstream.TableJoined;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.processor.StateStore;
+import org.apache.kafka.streams.processor.StreamPartitioner;
 import org.apache.kafka.streams.processor.api.ContextualFixedKeyProcessor;
+import org.apache.kafka.streams.processor.api.ContextualProcessor;
 import org.apache.kafka.streams.processor.api.FixedKeyRecord;
+import org.apache.kafka.streams.processor.api.Record;
 import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.StoreBuilder;
 import org.apache.kafka.streams.state.Stores;
 import org.apache.kafka.streams.state.WindowStore;
 
@@ -42,11 +49,13 @@ final class Composer extends StreamsBuilder {
   private final Map<Integer, GlobalKTable<Long, Long>> globals = new HashMap<>();
   private final Keys keySerde = new Keys();
   private final String inputPrefix;
+  private final String ownPrefix;
   private final String results;
 
   Composer(JsonNode request) {
     keySerde.configure(Map.of("key.encoding", request.get("Settings").get("key.encoding").asText()), true);
     inputPrefix = request.get("InputPrefix").asText();
+    ownPrefix = request.get("Settings").get("application.id").asText() + "-node";
     results = request.get("Results").asText();
     request.get("Topology").forEach(this::add);
   }
@@ -78,6 +87,17 @@ final class Composer extends StreamsBuilder {
       case "map" -> streams.put(id, stream.map((key, value) -> KeyValue.pair(firstKey + value % 100 % keys, value)));
       case "repartition" -> streams.put(id, stream.repartition(Repartitioned.as(name)));
       case "fixedRepartition" -> streams.put(id, stream.repartition(Repartitioned.<Long, Long>as(name).withNumberOfPartitions(node.get("Partitions").asInt())));
+      case "through" -> streams.put(id, through(stream, id, null));
+      case "partitionedThrough" -> streams.put(id, through(stream, id, (topic, key, value, size) -> Optional.of(Set.of((int) (key / 2 % size)))));
+      case "cache" -> streams.put(id, process(stream, store(id).withLoggingDisabled(), (cache, record) -> {
+        cache.putIfAbsent(record.key(), mix(record.key(), null));
+        return mix(record.value(), cache.get(record.key()));
+      }));
+      case "neighbour" -> streams.put(id, process(stream, store(id), (latest, record) -> {
+        latest.put(record.key(), record.value());
+        return mix(record.value(), latest.get(record.key() + 1));
+      }));
+      case "total" -> writeTotals(id, stream);
       case "process" -> streams.put(id, number(stream, "node" + id, null, (key, value) -> key));
       case "compositeKeys" -> streams.put(id, number(stream, "node" + id, Serdes.String(), (key, value) -> key + "/" + value % 3));
       case "joinTable" -> streams.put(id, stream.join(tables.get(with), Composer::mix));
@@ -90,6 +110,7 @@ final class Composer extends StreamsBuilder {
       case "outerJoinStream" -> streams.put(id, stream.outerJoin(streams.get(with), Composer::mix, near));
 
       case "count" -> tables.put(id, stream.groupByKey().count(store(name)));
+      case "unloggedCount" -> write(id, stream.groupByKey().count(Materialized.<Long, Long>as(Stores.persistentKeyValueStore("node" + id)).withLoggingDisabled()));
       case "reduce" -> tables.put(id, stream.groupByKey().reduce(Long::sum, store(name)));
       case "aggregate" -> tables.put(id, stream.groupByKey().aggregate(() -> 0L, (key, value, hash) -> mix(hash, value), store(name)));
       case "toTable" -> tables.put(id, stream.toTable(store(name)));
@@ -147,6 +168,15 @@ final class Composer extends StreamsBuilder {
     return name == null ? Materialized.with(null, null) : Materialized.as(name);
   }
 
+  private static StoreBuilder<KeyValueStore<Long, Long>> store(int id) {
+    return Stores.keyValueStoreBuilder(Stores.inMemoryKeyValueStore("node" + id), null, Serdes.Long());
+  }
+
+  private KStream<Long, Long> through(KStream<Long, Long> stream, int id, StreamPartitioner<Long, Long> partitioner) {
+    stream.to(ownPrefix + id, Produced.streamPartitioner(partitioner));
+    return stream(ownPrefix + id);
+  }
+
   /** A hash that depends on the order of its arguments. */
   private static Long mix(Long left, Long right) {
     return (31 * (left == null ? 1 : left) + (right == null ? 2 : right)) % 1_000_000_007;
@@ -154,18 +184,45 @@ final class Composer extends StreamsBuilder {
 
   /** Mixes into each value the number of records that its entry of a store has had. */
   private <K> KStream<Long, Long> number(KStream<Long, Long> stream, String store, Serde<K> serde, BiFunction<Long, Long, K> entry) {
-    addStateStore(Stores.keyValueStoreBuilder(Stores.inMemoryKeyValueStore(store), serde, Serdes.Long()));
+    return process(stream, Stores.keyValueStoreBuilder(Stores.inMemoryKeyValueStore(store), serde, Serdes.Long()),
+        (counts, record) -> mix(record.value(), increase(counts, entry.apply(record.key(), record.value()), 1)));
+  }
+
+  private static <K> long increase(KeyValueStore<K, Long> sums, K key, long amount) {
+    long sum = Objects.requireNonNullElse(sums.get(key), 0L) + amount;
+    sums.put(key, sum);
+    return sum;
+  }
+
+  /** Replaces each value by a function of its record and a store. */
+  private <K> KStream<Long, Long> process(KStream<Long, Long> stream, StoreBuilder<KeyValueStore<K, Long>> store,
+      BiFunction<KeyValueStore<K, Long>, FixedKeyRecord<Long, Long>, Long> function) {
+    addStateStore(store);
     return stream.processValues(() -> new ContextualFixedKeyProcessor<Long, Long, Long>() {
       @Override
       public void process(FixedKeyRecord<Long, Long> record) {
-        KeyValueStore<K, Long> counts = context().getStateStore(store);
-        K key = entry.apply(record.key(), record.value());
-        Long before = counts.get(key);
-        long count = before == null ? 1 : before + 1;
-        counts.put(key, count);
-        context().forward(record.withValue(mix(record.value(), count)));
+        context().forward(record.withValue(function.apply(context().getStateStore(store.name()), record)));
       }
-    }, store);
+    }, store.name());
+  }
+
+  /** Keeps a sum under each record's key, and scans them for the total of the task. */
+  private void writeTotals(int id, KStream<Long, Long> stream) {
+    addStateStore(store(id));
+    write(stream.process(() -> new ContextualProcessor<Long, Long, String, Long>() {
+      @Override
+      public void process(Record<Long, Long> record) {
+        KeyValueStore<Long, Long> sums = context().getStateStore("node" + id);
+        increase(sums, record.key(), record.value());
+        long total = 0;
+        try (var entries = sums.all()) {
+          while (entries.hasNext()) {
+            total += entries.next().value;
+          }
+        }
+        context().forward(record.withKey("entry of node " + id + ": partition " + context().taskId().partition()).withValue(total));
+      }
+    }, "node" + id));
   }
 
   private static KStream<Long, Long> shift(KStream<Long, Long> stream, int minutes) {
