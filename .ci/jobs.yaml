@@ -329,7 +329,7 @@ targets:
     jobs:
       - {name: quick-scale, tier: gate, with: INTEROP=quick, shared: true}
       - {tier: full, parts: [TestKills, TestFaults, TestCount|TestShop|TestSettings|TestQueries, TestEvidence, TestLife, TestRefused, TestUndo]}
-  - name: interop-topologies ## part: generated Kafka Streams topologies get two scalings, a killed command and a second release, beside plain Kafka: SEEDS (60) from SEED (1) on (ROWS=streams or classic: one protocol; DAEMON: another binary)
+  - name: interop-topologies ## part: generated Kafka Streams topologies get two scalings, a killed command, a second release and an undo, beside plain Kafka: SEEDS (60) from SEED (1) on (ROWS=streams or classic: one protocol; DAEMON: another binary)
     tools: *kafka
     dir: test/interop
     run: suite -parallel 4 -timeout 0 ./topologies -daemon "$DAEMON" -run "Seeds/$ROWS" -seed "$SEED" -seeds "${SEEDS:-60}" -shard "$SHARD"
@@ -338,7 +338,7 @@ targets:
     tools: *kafka
     docs: docs/guides/streams-scale.md
     dir: test/interop
-    run: suite -parallel 4 -timeout 1h ./topologies -daemon "$DAEMON" -skip 'Seeds|TestForeignKeyJoins|TestSpring' -run "$ROWS"
+    run: suite -parallel 4 -timeout 1h ./topologies -daemon "$DAEMON" -skip 'Seeds|TestForeignKeyJoins|TestSpring|TestApache' -run "$ROWS"
     jobs: [{tier: full}]
   - name: interop-streams-joins ## part: foreign-key joins are scaled twice while both tables change, with killed commands, beside plain Kafka (DAEMON: another binary)
     tools: *kafka
@@ -350,6 +350,11 @@ targets:
     dir: test/interop
     run: suite -parallel 2 -timeout 30m ./topologies -daemon "$DAEMON" -run TestSpring
     jobs: [{name: interop-spring, tier: full}]
+  - name: interop-streams-examples ## part: the seven applications of Apache Kafka's kafka-streams-examples, unmodified, are scaled and undone with exact results, or refused (ROWS=WordCount: some of them; DAEMON: another binary)
+    tools: *kafka
+    dir: test/interop
+    run: suite -timeout 30m ./topologies -daemon "$DAEMON" -run "TestApacheExamples/$ROWS"
+    jobs: [{name: interop-examples, tier: full}]
   - name: interop-exactly-once ## part: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, few kills; ROWS=lanes: only some groups; TRANSACTIONS=1: that transaction version)
     tools: *clients
     dir: test/interop

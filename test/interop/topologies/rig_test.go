@@ -117,7 +117,8 @@ type output struct {
 	reader  *kgo.Client
 	next    int64
 	results results
-	delayed map[string]time.Time // the event times of the results that may come late
+	decode  func(results, *kgo.Record) // for records of another form than Composer.java writes; may be nil
+	delayed map[string]time.Time       // the event times of the results that may come late
 }
 
 func (r rig) newOutput(topic string) *output {
@@ -144,6 +145,8 @@ func (o *output) add(r *kgo.Record) {
 	o.next = r.Offset + 1
 	switch key := string(r.Key); {
 	case r.Attrs.IsControl():
+	case o.decode != nil:
+		o.decode(o.results, r)
 	case strings.HasPrefix(key, "record "):
 		o.results[key]++
 		if strings.HasPrefix(key, "record with a delay") {
