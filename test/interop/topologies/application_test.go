@@ -96,8 +96,15 @@ func (a *application) call(verb string, request any) (s status) {
 
 // start takes the nodes of a generated topology, the name of one in Examples.java, or the options of Joins.java.
 func (a *application) start(topology any) {
-	a.call("start", map[string]any{"Settings": a.settings, "Topology": topology, "InputPrefix": a.inputPrefix, "Results": a.topic})
+	a.call("start", a.request(topology))
 	a.started = true
+}
+
+// saveDescription writes that of a topology which does not run, as the build of a release can.
+func (a *application) saveDescription(topology any) { a.call("describe", a.request(topology)) }
+
+func (a *application) request(topology any) map[string]any {
+	return map[string]any{"Settings": a.settings, "Topology": topology, "InputPrefix": a.inputPrefix, "Results": a.topic}
 }
 
 func (a *application) stop() {

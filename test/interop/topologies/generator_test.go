@@ -99,8 +99,12 @@ func generate(seed int, protocol string) *scenario {
 	g.scalings = [2]scaling{{factor: factor, stopped: g.oneIn(4)}, {factor: 2 * factor, stopped: g.oneIn(2)}}
 	g.scalings[g.IntN(2)].killed = phases[seed%len(phases)]
 	var added trait
-	if seed/2%3 == 1 { // a store that begins empty need not be divided
+	var addedShape shape
+	switch seed / 2 % 3 {
+	case 1: // a store that begins empty need not be divided
 		added, g.keyless = operatorTraits[seed/6%len(operatorTraits)], false
+	case 2:
+		addedShape = shapes[(seed/6+1)%len(shapes)]
 	}
 	switch turn := 2 * seed / 7; {
 	case turn != 2*(seed+1)/7:
@@ -109,8 +113,8 @@ func generate(seed int, protocol string) *scenario {
 		g.plain, g.keyless = true, false
 	default:
 		g.shape = shapes[(seed-turn-seed/7)/2%len(shapes)]
-		g.keyless = g.keyless && g.shape != readsNeighbour
 	}
+	g.keyless = g.keyless && g.shape != readsNeighbour && addedShape != readsNeighbour
 	g.source("stream", flow{Keys: inputKeys, librdkafka: g.librdkafka})
 	if g.trait != "" {
 		g.exhibit(g.trait)
@@ -124,7 +128,7 @@ func generate(seed int, protocol string) *scenario {
 	g.branch()
 	g.releases[0] = slices.Clone(g.nodes)
 	g.plain = false
-	g.release(last, added)
+	g.release(last, added, addedShape)
 	return g.scenario
 }
 
@@ -147,8 +151,8 @@ func (s *scenario) spaced() bool {
 	return s.trait == otherStoreBytes || s.trait == otherJoinBytes
 }
 
-// release keeps, removes or renames the branch that begins at a node, and adds one: that of a trait, if one is given.
-func (g generator) release(branch int, added trait) {
+// release keeps, removes or renames the branch that begins at a node, and adds one: that of a trait or a shape, if one is given.
+func (g generator) release(branch int, added trait, addedShape shape) {
 	first := g.releases[0]
 	kept := slices.Clone(first[:branch])
 	change := pick(g, "keep", "keep", "remove", "rename")
@@ -159,10 +163,14 @@ func (g generator) release(branch int, added trait) {
 	case "rename":
 		kept = append(kept, g.rename(first[branch:])...)
 	}
-	if added != "" {
+	switch {
+	case added != "":
 		g.changes = append(g.changes, string(added))
 		g.exhibit(added)
-	} else {
+	case addedShape != "":
+		g.changes = append(g.changes, string(addedShape))
+		g.form(addedShape)
+	default:
 		g.branch()
 	}
 	g.releases[1] = slices.Concat(kept, g.nodes[len(first):])

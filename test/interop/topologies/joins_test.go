@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -233,6 +234,13 @@ func (r *joinRun) topology() any {
 
 func (*joinRun) stoppedRecords() []*kgo.Record { return nil }
 
-func (*joinRun) answer(string) string { return "" }
+// answer knows that no store has windows, and that the orders have the keys of the serde.
+func (r *joinRun) answer(line string) string {
+	if _, rest, asks := strings.Cut(line, "the records of the new store "); asks {
+		return "--store=" + strings.Fields(rest)[0] + "=key-value"
+	}
+	resize := "--input=" + r.topicOf("orders") + "=resize"
+	return flagIf(offers(line, resize), resize)
+}
 
 func (*joinRun) declaration(string) string { return "" }

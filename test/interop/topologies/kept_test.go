@@ -67,7 +67,7 @@ func (r keptRun) source() {
 
 // turns keeps the part behind a repartition topic, and then the one before it.
 func (r keptRun) turns() {
-	r.add(node{Op: "process"}, node{Op: "repartition", From: 2}, node{Op: "process", From: 3}, node{Op: "to", From: 4})
+	r.add(node{Op: "process"}, node{Op: "repartition", From: 2, repartitioned: true}, node{Op: "process", From: 3}, node{Op: "to", From: 4})
 	r.begin()
 	require.Contains(r.T, r.streamsScale(r.subject.id, 2, "--store=node2=keep", "--store=node4=keep"), "leaves nothing to scale")
 	r.execute(scaling{factor: 2}, plan{flags: []string{"--repartition=node3=keep"}, tasks: r.tasksOf(map[int]int{0: 2, 3: 1})})
@@ -76,6 +76,7 @@ func (r keptRun) turns() {
 	r.execute(scaling{factor: 8, killed: scale.Copied}, plan{flags: flags, tasks: r.tasksOf(map[int]int{0: 2, 3: 4})})
 
 	r.add(node{Op: "table"}, node{Op: "joinTable", With: 6}, node{Op: "to", From: 7}, node{Op: "table"}, node{Op: "joinTable", From: 3, With: 9}, node{Op: "to", From: 10})
+	require.True(r.T, r.admit(nil))
 	r.goesOn("with a new table in each part", 3, map[int]int{0: 2, 3: 4, 6: 2, 9: 4})
 }
 

@@ -15,8 +15,7 @@ func TestForeignKeyJoinsOfALaterRelease(t *testing.T) {
 	for _, c := range []struct {
 		protocol   string
 		partitions int // of the orders
-		asks       bool
-	}{{"streams", 1, false}, {"classic", 2, false}, {"classic", 1, true}} {
+	}{{"streams", 1}, {"classic", 2}, {"classic", 1}} {
 		name := fmt.Sprint(c.protocol, c.partitions)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -26,15 +25,21 @@ func TestForeignKeyJoinsOfALaterRelease(t *testing.T) {
 			r.restartWithBacklog(7)
 			r.Until("both have caught up", func() error { return errors.Join(r.subject.drained(), r.reference.drained()) })
 			require.Empty(t, r.streamsScale(r.subject.id, 2, "--assume-earliest"))
+			r.factor = 2
 
 			r.unjoined = false
 			r.expectTasks(2)
 			r.restartWithBacklog(12)
-			flags := r.flagsAskedFor()
-			require.Equal(t, c.asks, flags != nil, "it asks for %q", flags)
-			if c.asks {
-				require.Empty(t, r.streamsScale(r.subject.id, 2, flags...))
-			}
+			r.Until("the release is told why it waits", func() error {
+				if out := r.describe(r.subject.id); !strings.Contains(out, "gets no tasks: this release adds") {
+					return errors.New(out)
+				}
+				return nil
+			})
+			require.Empty(t, r.subject.status().Assigned)
+			flags, refusal := r.checkRelease()
+			require.Empty(t, refusal)
+			require.Contains(t, flags, "--input="+r.topicOf("customers")+"=keep")
 			r.compare("in the second release")
 
 			require.Empty(t, r.streamsScale(r.subject.id, 4, r.flags...))
@@ -43,18 +48,4 @@ func TestForeignKeyJoinsOfALaterRelease(t *testing.T) {
 			r.finish()
 		})
 	}
-}
-
-// flagsAskedFor waits until the subject has tasks, or groups describe asks to keep its new sources. It returns those flags.
-func (r *pair) flagsAskedFor() (flags []string) {
-	r.Until("the release runs, or is told why not", func() error {
-		out := r.describe(r.subject.id)
-		if _, advice, asks := strings.Cut(out, "this release adds a foreign-key join"); asks {
-			flags = keepFlags(advice)
-		} else if len(r.subject.status().Assigned) == 0 {
-			return errors.New(out)
-		}
-		return nil
-	})
-	return flags
 }

@@ -36,21 +36,8 @@ func (s *scenario) wholeParts(release []node) map[int]bool {
 		if former, ok := formerPart[n.ID]; ok && kept[former] {
 			whole[part[n.ID]] = true
 		}
-		if s.joinsUncheckedKeys(release, n) {
-			whole[part[n.ID]] = true
-		}
 	}
 	return whole
-}
-
-// joinsUncheckedKeys reports whether a node is a source of one partition that the second release adds, and joins with an internal topic
-// in a part without an older source. The classic protocol does not show that.
-func (s *scenario) joinsUncheckedKeys(release []node, n node) bool {
-	isInput := func(m node) bool { return m.isSource() && !m.is("globalTable") }
-	isOld := func(m node) bool { return isInput(m) && m.ID < len(s.releases[0]) }
-	joins := func(m node) bool { return m.With != 0 && !m.is("merge", "joinGlobal") }
-	isForeignTable := slices.ContainsFunc(release, func(m node) bool { return m.isForeignKeyJoin() && m.With == n.ID })
-	return s.protocol == "streams" && s.partitions == 1 && isInput(n) && !sharesPart(release, n, isOld) && (isForeignTable || sharesPart(release, n, joins))
 }
 
 func (s *scenario) obstructed(release []node) map[int]bool {

@@ -92,6 +92,28 @@ var reasons = []reason{
 		flag:  func(c claim) string { return flagIf(c.node.is("through"), "--input="+c.name+"=resize") },
 	},
 	{
+		name: "a new store may have windows", message: `the records of the new store (\S+) come through`, guide: "--store NAME=key-value",
+		holds: func(c claim) bool {
+			return sharesPart(c.release, c.node, func(n node) bool { return n.repartitioned || n.isForeignKeyJoin() }) ||
+				slices.ContainsFunc(c.release, func(n node) bool { return n.isForeignKeyJoin() && n.With == c.node.ID })
+		},
+		flag: func(c claim) string {
+			return "--store=" + c.name + "=" + cmp.Or(flagIf(c.node.hasWindows() || c.node.is("versionedTable"), "window"), "key-value")
+		},
+	},
+	{
+		name: "the keys of a new join are not proven", message: `no keys show yet whether the records of (\S+) would reach`, guide: "--input TOPIC=resize",
+		holds: func(c claim) bool { return c.partitions == 1 || c.node.librdkafka },
+		flag:  func(c claim) string { return flagIf(!c.spaced() || c.node.ID != 0, "--input="+c.name+"=resize") },
+	},
+	{
+		name: "a new source is read with a kept one", message: `the new source (\S+) is read with \S+, which is kept`, guide: "--input TOPIC=keep",
+		holds: func(c claim) bool {
+			return c.protocol == "classic" && c.wholeParts(c.release)[parts(c.release)[c.node.ID]]
+		},
+		flag: func(c claim) string { return "--input=" + c.name + "=keep" },
+	},
+	{
 		name: "the description lacks a topic", message: `the description lacks`, guide: "--assume-removed",
 		holds: func(c claim) bool {
 			return c.protocol == "classic" && !slices.Equal(c.release, c.releases[0]) && c.changes[0] != "keep"

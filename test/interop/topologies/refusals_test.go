@@ -39,17 +39,36 @@ func (r *pair) negotiate(factor int) (_ plan, accepted bool) {
 		if refusal == "" {
 			return r.readPlan(report, flags), true
 		}
-		given := slices.Clone(flags)
-		for line := range strings.Lines(refusal) {
-			for _, flag := range r.answers(line) {
-				require.NotContains(r.T, given, flag, "the flag does not help: %s", line)
-				flags = withFlag(flags, flag)
-			}
-		}
-		if slices.Equal(flags, given) {
+		given := flags
+		if flags = r.withAnswers(given, refusal); slices.Equal(flags, given) {
 			return plan{refusal: refusal}, false
 		}
 	}
+}
+
+// checkRelease has the command check the workload's topology before its deploy, and adds true flags to the given ones as negotiate does.
+// It returns the last refusal; "" if the release may run.
+func (r *pair) checkRelease(flags ...string) (_ []string, refusal string) {
+	r.subject.saveDescription(r.work.topology())
+	for {
+		refusal = r.streamsScale(r.subject.id, r.factor, append(slices.Clone(flags), r.described.Flag())...)
+		r.T.Logf("the release with %q: %s", flags, cmp.Or(refusal, "accepted"))
+		given := flags
+		if flags = r.withAnswers(given, refusal); slices.Equal(flags, given) {
+			return flags, refusal
+		}
+	}
+}
+
+func (r *pair) withAnswers(given []string, refusal string) []string {
+	flags := slices.Clone(given)
+	for line := range strings.Lines(refusal) {
+		for _, flag := range r.answers(line) {
+			require.NotContains(r.T, given, flag, "the flag does not help: %s", line)
+			flags = withFlag(flags, flag)
+		}
+	}
+	return flags
 }
 
 var keepFlag = regexp.MustCompile(`(--\w+) (\S+=keep)`)
@@ -60,7 +79,7 @@ func (r *pair) answers(line string) []string {
 		require.True(r.T, offers(line, flag), "%s is not offered: %s", flag, line)
 		return []string{flag}
 	}
-	_, offer, _ := strings.Cut(line, "scale the rest")
+	_, offer, _ := strings.Cut(line, "To leave those tasks")
 	return keepFlags(offer)
 }
 

@@ -119,19 +119,24 @@ func (r *run) play() (outcome string) {
 	return wholly
 }
 
-// deploy restarts both applications as the second release.
+// deploy checks the second release, and restarts both applications as that. If it is refused, they go on as the first.
 func (r *run) deploy() {
 	r.release = r.releases[1]
+	added := r.nodes[len(r.releases[0]):]
+	r.createInputs(added)
+	if !r.admit(added) {
+		r.tally.add("second releases", "refused, since a divided task would read other keys")
+		r.release = r.releases[0]
+		r.subject.saveDescription(r.release)
+		r.resume("after the refusal of the release")
+		return
+	}
+	r.tally.add("second releases", "deployed")
 	if has(r.release, "globalTable") {
 		// Kafka Streams 4.4 does not start if a global table has got the number of a sub-topology with directories on the disk.
 		r.subject.replaceDisk()
 		r.reference.replaceDisk()
 	}
-	if r.partitions == 1 && slices.ContainsFunc(r.release, node.hasWindowsBehindRepartition) { // the grace period of new ones covers the backlog
-		require.Empty(r.T, r.streamsScale(r.subject.id, r.factor, "--accept-late-records"))
-	}
-	added := r.nodes[len(r.releases[0]):]
-	r.createInputs(added)
 	first := r.input(r.nodes[0])
 	r.tasks = tasks{first: r.tasks[first]}
 	for _, n := range r.release {
@@ -139,31 +144,37 @@ func (r *run) deploy() {
 		case !n.isSource() || n.is("globalTable"):
 		case sharesPart(r.release, n, node.hasFixedSize):
 			r.tasks[r.input(n)] = r.partitions
-			if r.protocol == "classic" { // the daemon cannot see the size
-				require.Empty(r.T, r.streamsScale(r.subject.id, r.factor, "--input="+r.input(n)+"=keep"))
-			}
-		case r.joinsUncheckedKeys(r.release, n):
-			r.tasks[r.input(n)] = 1
 		case !r.kept:
 			r.tasks[r.input(n)] = r.partitions * r.factor
 		}
 	}
 	r.restartWithBacklog(7)
-	r.divideNewSources()
 	r.compare("in the second release")
 }
 
-// divideNewSources answers the question of a classic release with a new foreign-key join. All its producers write the serde's bytes.
-func (r *run) divideNewSources() {
-	flags := r.flagsAskedFor()
-	if flags == nil {
-		return
+// admit reports whether the command lets the release run. Where the operator cannot vouch for a part, it keeps a new topic before that.
+func (r *run) admit(added []node) bool {
+	var flags, keeps []string
+	for _, n := range r.release {
+		if n.isSource() && !n.is("globalTable") && r.protocol == "classic" && sharesPart(r.release, n, node.hasFixedSize) { // no description has sizes
+			flags = append(flags, "--input="+r.input(n)+"=keep")
+		}
 	}
-	require.True(r.T, r.protocol == "classic" && r.partitions == 1 && slices.ContainsFunc(r.release, node.isForeignKeyJoin), "it asks for %q", flags)
-	for i, flag := range flags {
-		flags[i] = strings.TrimSuffix(flag, "keep") + "resize"
+	for _, n := range added {
+		if n.is("partitionedThrough") || n.isOwnTopic() && sharesPart(r.release, n, node.readsOtherKeys) {
+			keeps = append(keeps, "--input="+r.subject.ownTopic(n)+"=keep")
+		}
 	}
-	require.Empty(r.T, r.streamsScale(r.subject.id, r.factor, flags...))
+	flags, refusal := r.checkRelease(flags...)
+	if keeps != nil {
+		require.NotEmpty(r.T, refusal, "a part with an obstacle would be divided")
+		for _, keep := range keeps {
+			flags = withFlag(flags, keep)
+		}
+		_, refusal = r.checkRelease(flags...)
+	}
+	require.True(r.T, refusal == "" || slices.ContainsFunc(added, node.readsOtherKeys), refusal)
+	return refusal == ""
 }
 
 // scale reports whether the application was scaled. Either way it runs afterwards, and has processed further records.

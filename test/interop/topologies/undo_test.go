@@ -12,7 +12,7 @@ import (
 )
 
 // mergeRefusals are the true reasons for which the tasks of a generated application cannot be merged.
-var mergeRefusals = []string{"have emitted final results (onWindowClose) up to different times", "is versioned"}
+var mergeRefusals = []string{"have emitted final results (onWindowClose) up to different times", "is versioned", "which has no changelog"}
 
 // undo takes the subject to plain Kafka. If its tasks cannot be merged, it is rewound.
 func (r *run) undo() {
@@ -53,6 +53,12 @@ func (r *run) streamsUndo(flags ...string) (refusal string) {
 		if strings.Contains(line, "--assume-wiped-disks") {
 			r.subject.replaceDisk()
 			answers = append(answers, "--assume-wiped-disks")
+		} else if _, rest, asks := strings.Cut(line, "Add --accept-state-loss "); asks {
+			store, _, _ := strings.Cut(rest, " ")
+			require.True(r.T, r.nodes[nodeID(store)].isUnlogged(), line)
+			if r.nodes[nodeID(store)].is("cache") {
+				answers = append(answers, "--accept-state-loss="+store)
+			}
 		} else if _, rest, asks := strings.Cut(line, "has a fixed size. If not, add --repartition "); asks {
 			stem, _, _ := strings.Cut(rest, "=")
 			answers = append(answers, "--repartition="+stem+"=resize") // a scaled part has no fixed size
@@ -79,9 +85,9 @@ func (r *run) startAtKafka() {
 // It writes its results since the first scaling again, so those from before that and the new ones together must be complete.
 func (r *run) rewind() {
 	flags := []string{"--rewind"}
-	for _, n := range r.nodes {
+	for _, n := range slices.Concat(r.releases[0], r.release) {
 		if n.isOwnTopic() {
-			flags = append(flags, "--own-topic="+r.subject.ownTopic(n))
+			flags = withFlag(flags, "--own-topic="+r.subject.ownTopic(n))
 		}
 		if n.is("unloggedCount") { // no backup has that state, and the command says so
 			r.ignored = append(r.ignored, fmt.Sprintf("entry of node %d:", n.ID))

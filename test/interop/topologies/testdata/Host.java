@@ -14,11 +14,12 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 
 /**
  * Runs many applications in one JVM, which saves their starts. It answers the line "TAG port" with "TAG PORT", and serves
- * POST /start/ID, /status/ID and /stop/ID there. Each responds with the application's status.
+ * POST /start/ID, /status/ID and /stop/ID there. Each responds with the application's status. POST /describe/ID only saves a description.
  */
 public final class Host {
   private static final ObjectMapper JSON = new ObjectMapper();
@@ -39,6 +40,10 @@ public final class Host {
       JsonNode request = JSON.readTree(exchange.getRequestBody());
       status = switch (path[1]) {
         case "start" -> new Instance(request).start(path[2]);
+        case "describe" -> {
+          build(request);
+          yield Map.of();
+        }
         case "status" -> INSTANCES.get(path[2]).status();
         case "stop" -> INSTANCES.remove(path[2]).stop();
         default -> throw new IllegalArgumentException(path[1]);
@@ -51,17 +56,25 @@ public final class Host {
     JSON.writeValue(exchange.getResponseBody(), status);
   }
 
+  private static Properties settings(JsonNode request) {
+    Properties settings = new Properties();
+    request.get("Settings").properties().forEach(setting -> settings.put(setting.getKey(), setting.getValue().asText()));
+    return settings;
+  }
+
+  private static Topology build(JsonNode request) {
+    JsonNode topology = request.get("Topology");
+    StreamsBuilder builder = topology.isArray() ? new Composer(request) : topology.isObject() ? new Joins(request) : new Examples(request);
+    return Streams.described(builder.build(settings(request)), settings(request));
+  }
+
   private static final class Instance {
     private final KafkaStreams streams;
     private final AtomicInteger rebalances = new AtomicInteger();
     private volatile String failure = "";
 
     Instance(JsonNode request) {
-      Properties settings = new Properties();
-      request.get("Settings").properties().forEach(setting -> settings.put(setting.getKey(), setting.getValue().asText()));
-      JsonNode topology = request.get("Topology");
-      StreamsBuilder builder = topology.isArray() ? new Composer(request) : topology.isObject() ? new Joins(request) : new Examples(request);
-      streams = new KafkaStreams(Streams.described(builder.build(settings), settings), settings);
+      streams = new KafkaStreams(build(request), settings(request));
       streams.setStateListener((state, former) -> {
         if (state == KafkaStreams.State.REBALANCING) {
           rebalances.incrementAndGet();
