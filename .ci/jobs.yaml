@@ -74,6 +74,10 @@ targets:
   - name: page-types ## step: check the type annotations of the web page
     dir: test/interop/page
     run: npm ci --no-audit --no-fund --ignore-scripts && npx tsc
+  - name: compile ## step: fill Go's build cache for the tests, which on a bare machine takes a third of their time
+    tools: [cc]
+    run: go build -tags invariants ./... && go build -tags invariants -race ./...
+    jobs: [{tier: gate}]
   - {name: test, tools: [cc], jobs: [{tier: gate}]}
   - {name: docs-check, tools: [cc], docs: all, jobs: [{name: docs, tier: gate}]}
   - {name: test-long, tools: [cc], jobs: [{tier: gate}]}
