@@ -93,7 +93,7 @@ docs-check: ## everyday: the tests that compare the docs with the code, and foll
 clean: ## everyday: remove what was built and installed
 	rm -rf bin dist .cache bench.txt bench-go.txt
 
-ci: bin/jobs ## everyday: the gate that CI runs on each change; about 20 minutes
+ci: bin/jobs ## everyday: the gate that CI runs on each change; 40 to 60 minutes on two cores
 	@exec bin/jobs -again -tier gate -jobs '$(value JOBS)'
 verify: bin/jobs ## everyday: every job that has not passed on this code; hours, and resumable (JOBS=regexp: some; AGAIN=1: passed ones too)
 	@exec bin/jobs $(if $(AGAIN),-again) -jobs '$(value JOBS)'

@@ -20,7 +20,7 @@
 
 # These variables change the tests, so results are kept apart by their values.
 variables: [ACLS, BROKERS, COLD, CONTROL, CUTS, DAEMON, DISRUPTIONS, EPISODE, FAULTS, FROM, FUZZTIME, GOFLAGS, GORACE, INTEROP, INTEROP_KAFKA, KILLS,
-  MINUTES, OPERATIONS, PAGE, PART, PLATFORMS, RAPID_CHECKS, RAPID_SEED, RECORDS, ROWS, SEED, SEEDS, SHARD, STALLED, STEPS, TARGET, TRACE, TRANSACTIONS, VERSION]
+  LONG_HALF, MINUTES, OPERATIONS, PAGE, PART, PLATFORMS, RAPID_CHECKS, RAPID_SEED, RECORDS, ROWS, SEED, SEEDS, SHARD, STALLED, STEPS, TARGET, TRACE, TRANSACTIONS, VERSION]
 
 tools:
   cc: hash "$(go env CC)"
@@ -80,7 +80,12 @@ targets:
     jobs: [{tier: gate}]
   - {name: test, tools: [cc], jobs: [{tier: gate}]}
   - {name: docs-check, tools: [cc], docs: all, jobs: [{name: docs, tier: gate}]}
-  - {name: test-long, tools: [cc], jobs: [{tier: gate}]}
+  - name: test-long-half ## step: one half of make test-long, which as a whole takes longer than a job may (LONG_HALF: its targets)
+    tools: [cc]
+    run: make --no-print-directory -j2 -k $LONG_HALF
+    jobs:
+      - {name: test-long-race, tier: gate, with: LONG_HALF=long-packages-race}
+      - {name: test-long-rest, tier: gate, with: LONG_HALF='long-packages-plain long-tests-race long-tests-plain'}
   - name: test-stalls ## faults: make test test-long (STALLED: other targets), while their processes are stopped for 1.2 s of every 3 s
     tools: [cc, pkill]
     run: test/stalls.sh make -k ${STALLED:-test test-long}

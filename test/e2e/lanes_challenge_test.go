@@ -77,7 +77,8 @@ func TestAChallengeRepeatsNothingAcrossACrashOfTheCluster(t *testing.T) {
 		return size
 	}
 	require.Zero(t, bytesAt(chosen))
-	require.Positive(t, bytesAt(chosen+10), "other readers go on")
+	lab.Until(t, func() bool { return bytesAt(chosen+10) > 0 }) // other readers go on; a fetch that does not wait may be empty
+	require.Zero(t, bytesAt(chosen))
 
 	close(restarted)
 	for _, n := range c.nodes {
