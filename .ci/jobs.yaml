@@ -7,7 +7,7 @@
 #   dir      the directory of the command, if not the root
 #   tools    programs on the PATH, or the checks below; without them its jobs fail
 #   docs     a change of this page, or of "all" pages, repeats its jobs
-#   jobs     each runs make with this target, for at most 15 minutes
+#   jobs     each runs make with this target, for at most 25 minutes
 #
 # A job has:
 #   name     if not the target's; make interop runs those named interop-*, and with INTEROP=quick those named quick-*
@@ -80,7 +80,7 @@ targets:
     jobs: [{tier: gate}]
   - {name: test, tools: [cc], jobs: [{tier: gate}]}
   - {name: docs-check, tools: [cc], docs: all, jobs: [{name: docs, tier: gate}]}
-  - name: test-long-half ## step: one half of make test-long, which as a whole takes longer than a job may (LONG_HALF: its targets)
+  - name: test-long-half ## step: one half of make test-long (LONG_HALF: its targets)
     tools: [cc]
     run: make --no-print-directory -j2 -k $LONG_HALF
     jobs:

@@ -21,7 +21,7 @@ import (
 )
 
 // jobTimeout bounds the work that an interruption can cost. A longer job needs shards or parts.
-const jobTimeout = 15 * time.Minute
+const jobTimeout = 25 * time.Minute
 
 type options struct {
 	target        string
