@@ -46,7 +46,7 @@ type Config struct {
 	Prover Prover
 	// Adopter lets empty groups begin at Kafka's offsets; nil: Kafka's groups are ignored.
 	Adopter Adopter
-	// Admit is asked after the Adopter, and may block. A request that it refuses gets NOT_COORDINATOR. nil: it admits all.
+	// Admit is asked after the Adopter, and may block. A request that it refuses has to be repeated. nil: it admits all.
 	Admit func(context.Context, kmsg.Request) bool
 	// Advancer verifies the advanced offsets of views for OffsetFetch; nil: there are no views.
 	Advancer *Advancer

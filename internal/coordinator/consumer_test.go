@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -115,4 +117,23 @@ func TestTopicThatMatchesAgainIsAssignedUnderItsNewID(t *testing.T) {
 		w.replaceOrders(successor)
 		require.Equal(t, []image.TopicID{successor.ID}, assignedIDs(t, matches(func(*kmsg.ConsumerGroupHeartbeatRequest) {}, "orders")))
 	})
+}
+
+// A gateway that knows of a hand-over postpones a joining heartbeat. One that it passed a moment earlier gets the same response.
+func TestAJoinThatMeetsAHandOverIsPostponed(t *testing.T) {
+	for phase, want := range map[home.Phase]image.Code{
+		home.Guarded:   image.CoordinatorLoadInProgress, // the record of the return is being stored
+		home.Returning: image.CoordinatorLoadInProgress,
+		home.OnKafka:   image.NotCoordinator,
+	} {
+		bubble.Run(t, func(t *testing.T) {
+			w := newWorld(t, func(c *Config) { c.Admit = func(context.Context, kmsg.Request) bool { return false } }).lead()
+			w.apply(&image.Home{Group: "g", Record: home.Record{}.Successor(phase, time.Now().UnixMilli())})
+			require.Equal(t, phase, w.loop.Home("g").Phase)
+			require.EqualValues(t, want, get[*kmsg.ConsumerGroupHeartbeatResponse](t, w.consumerBeat(0, "orders")).ErrorCode, phase)
+			streams := w.send(&kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: "m"}, 0)
+			require.EqualValues(t, want, get[*kmsg.StreamsGroupHeartbeatResponse](t, streams).ErrorCode, phase)
+			require.EqualValues(t, image.NotCoordinator, get[*kmsg.ConsumerGroupHeartbeatResponse](t, w.consumerBeat(3)).ErrorCode, "a member")
+		})
+	}
 }

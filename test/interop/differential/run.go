@@ -166,7 +166,7 @@ func (d Difference) isPostponedJoin() bool {
 	if strings.Contains(d.Step, " JoinGroup ") {
 		return strings.HasPrefix(d.B, "ErrorCode=16 ")
 	}
-	return strings.Contains(d.Step, "GroupHeartbeat ") && strings.HasPrefix(d.B, "ErrorCode=14 ") || d.B == "error 14"
+	return strings.Contains(d.Step, "GroupHeartbeat ") && strings.HasPrefix(d.B, "ErrorCode=14 ") || strings.HasSuffix(d.B, "error 14")
 }
 
 // unfit says in which way a step is not what the sequence needs to exercise its rules, "" if it is.
