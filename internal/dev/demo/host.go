@@ -157,9 +157,8 @@ func (h *host) enableLanes(ctx context.Context) error {
 	return nil
 }
 
+// group has no time limit of its own: the daemon bounds the response, which includes a measurement of lag that may take seconds.
 func (h *host) group(ctx context.Context) (g httpapi.Group, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.http+"/v1/groups/"+url.PathEscape(group), nil)
 	if err != nil {
 		return g, err
