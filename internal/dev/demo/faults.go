@@ -17,7 +17,7 @@ func (s *show) faults(ctx context.Context) error {
 	// On a busy machine there may have been no time at which all workers had records.
 	each := max(s.report.ranged.perSecond(), s.report.ranged.overallPerSecond()) / float64(s.cfg.Workers)
 	perSecond := load * each * float64(s.cfg.Workers-1)
-	stop := s.feed.steady(perSecond)
+	stop := s.feed.steady(perSecond, 5*time.Second)
 	s.cleanup(func() { _ = stop(context.Background()) })
 	s.enter("a steady feed of %.0f records/s", perSecond)
 	for _, fault := range []func(context.Context) error{s.hanging, s.adding, s.killing, s.plainBeside} {

@@ -74,12 +74,9 @@ func (f *feed) backlog(ctx context.Context, n int) error {
 	return f.flush(ctx)
 }
 
-// maxAhead is how many seconds a steady feed may be ahead of the workers. A machine that has become busy processes less than was
-// measured, and would never catch up.
-const maxAhead = 5
-
-// steady writes so many records a second until it is stopped.
-func (f *feed) steady(perSecond float64) (stop func(context.Context) error) {
+// steady writes so many records a second until it is stopped. It skips those that would put it further ahead of the consumers than a
+// time, because a machine that has become busy processes less than was planned.
+func (f *feed) steady(perSecond float64, ahead time.Duration) (stop func(context.Context) error) {
 	quit, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -93,12 +90,10 @@ func (f *feed) steady(perSecond float64) (stop func(context.Context) error) {
 			case <-tick.C:
 			}
 			due := int(time.Since(began).Seconds() * perSecond)
-			if float64(f.t.lag()) > maxAhead*perSecond {
-				sent = due // skipped records are not sent later
-			}
-			for ; sent < due; sent++ {
+			for range min(due-sent, int(ahead.Seconds()*perSecond)-f.t.lag()) {
 				f.send("")
 			}
+			sent = due // skipped records are not sent later
 		}
 	}()
 	once := sync.OnceFunc(func() { close(quit) })

@@ -132,7 +132,7 @@ func (s *laneShow) scaleBack(ctx context.Context) error {
 		return err
 	}
 	s.screen.say("a light load; all consumers but one leave")
-	stop := s.feed.steady(0.3 / s.cfg.Handler.Seconds())
+	stop := s.feed.steady(0.3/s.cfg.Handler.Seconds(), 20*s.cfg.Handler) // lanes with a backlog would not merge
 	s.cleanup(func() { _ = stop(ctx) })
 	began := time.Now()
 	if err := s.keep(1); err != nil {
