@@ -261,6 +261,7 @@ type verifiedFetch struct {
 func (f *verifiedFetch) Answer(res event.Result) kmsg.Response {
 	if result, ok := res.(event.FetchResult); ok {
 		f.verified.Rewrite(f.core.m.Image(), result, f.sender)
+		f.verified.resumeTasks(f.core.m.Image(), result, f.sender)
 		if f.stable {
 			f.verified.hideUndecided(result)
 		}

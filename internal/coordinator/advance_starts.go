@@ -199,9 +199,7 @@ func (a *Advancer) gapsFor(st *image.State, im *image.Group, views groupViews, a
 	if len(missing) == 0 {
 		return nil
 	}
-	// The image may have the client id of a static member's predecessor.
-	isSender := func(m image.MemberImage) bool { return m.Client.ID == *clientID || m.InstanceID != nil }
-	member := clientID != nil && slices.ContainsFunc(im.Members, isSender) && im.WholeTopics().Has(v.Name)
+	member := clientID != nil && im.MayHaveClient(*clientID) && im.WholeTopics().Has(v.Name)
 	a.resumeStartsOf(im, views)
 	all := a.realPartitionsOf(st, views, im, v, offsets)
 	holders := sync.OnceValue(func() map[int32][]starts.Reader { return holdersOf(st, im, v) })

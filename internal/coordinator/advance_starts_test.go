@@ -199,14 +199,42 @@ func TestAQuietVirtualPartitionResumesWhereItsGroupBegan(t *testing.T) {
 		require.Equal(t, 199, w.restart())
 	})
 	quietTest(t, "the tasks of a scaled application", func(t *testing.T, w *quietWorld) {
-		w.advancer.Views = func() *view.Image { return new(view.Image) }
-		app := &scale.App{Name: "g", Sequence: 1, Phase: scale.Open, Factor: 3, Target: 3, Inputs: []scale.Input{{Topic: orders.Name, ID: orders.ID, Partitions: 1}}}
-		w.advancer.Apps = func() scale.Apps { return scale.Apps{app} }
+		w.scale()
 		w.begin(200, 0, 1, 2)
 		w.commitOne()
 		w.rounds(1)
 		require.Equal(t, 499, w.told("client", 1))
 	})
+}
+
+// The daemon pauses a scaled application for a release or a changed input. Kafka would not have closed its tasks then.
+func TestAScaledTaskWithoutACommitResumesWhereItBegan(t *testing.T) {
+	for name, scaled := range map[string]bool{"scaled": true, "a view, as on Kafka": false} {
+		quietTest(t, name, func(t *testing.T, w *quietWorld) {
+			want := -1
+			if scaled {
+				w.scale()
+				want = 200
+			}
+			w.begin(200, 0, 1, 2)
+			w.rounds(2)
+			w.high = 600 // during the pause
+			w.rounds(1)
+			require.Equal(t, want, w.told("client", 1))
+			require.Equal(t, -1, w.told("monitor", 1), "it is no commit")
+			w.leave()
+			w.rounds(1)
+			w.join()
+			require.Equal(t, -1, w.told("client", 1), "a restart applies auto.offset.reset, as on Kafka")
+		})
+	}
+}
+
+// scale makes the group a scaled application, with three tasks for its partition.
+func (w *quietWorld) scale() {
+	w.advancer.Views = func() *view.Image { return new(view.Image) }
+	app := &scale.App{Name: "g", Sequence: 1, Phase: scale.Open, Factor: 3, Target: 3, Inputs: []scale.Input{{Topic: orders.Name, ID: orders.ID, Partitions: 1}}}
+	w.advancer.Apps = func() scale.Apps { return scale.Apps{app} }
 }
 
 func (w *quietWorld) storedStarts() (stored []image.ViewStart) {

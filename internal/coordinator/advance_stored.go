@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/starts"
+	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
@@ -57,5 +58,29 @@ func (a *Advancer) storeStarts(stored map[string][]image.ViewStart, found map[st
 	}
 	if records != nil && a.Ready() {
 		a.ProposeStarts(records)
+	}
+}
+
+// resumeTasks gives each task of a scaled application that has no offset the stored start of its partition. The daemon pauses such an
+// application for a release or a changed input, and with auto.offset.reset=latest the task would skip the records of the pause.
+func (f *VerifiedOffsets) resumeTasks(st *image.State, result event.FetchResult, sender image.Client) {
+	views := f.advancer.views()
+	for _, g := range result.Groups {
+		im, app := st.Group(g.Group), views.apps.Named(g.Group)
+		if app == nil || im == nil || !im.MayHaveClient(sender.ID) {
+			continue
+		}
+		for _, s := range im.ViewStarts {
+			v := app.View(s.View)
+			at := slices.IndexFunc(g.Topics, func(t event.FetchedTopic) bool { return t.Topic == s.View })
+			if at < 0 || v == nil || v.ID != s.ID || s.Earliest || views.levelOf(g.Group, s.View, s.Partition) != nil {
+				continue
+			}
+			for i := range g.Topics[at].Partitions {
+				if p := &g.Topics[at].Partitions[i]; p.Offset < 0 && p.Code == image.None && v.Has(p.Partition) && v.Real(p.Partition) == s.Partition {
+					p.Offset = s.Offset
+				}
+			}
+		}
 	}
 }

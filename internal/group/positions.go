@@ -1,8 +1,6 @@
 package group
 
 import (
-	"slices"
-
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/group/observe"
@@ -16,11 +14,7 @@ type revoker interface {
 
 // fetchPositions gives a member the secured positions of the partitions and lanes that have no commit. Other clients see none.
 func (m *Machine) fetchPositions(im *image.Group, clientID *string, topics []event.FetchedTopic) {
-	if im == nil || clientID == nil || !im.Positions.AnySecured() {
-		return
-	}
-	// The image may have the client id of a static member's predecessor.
-	if !slices.ContainsFunc(im.Members, func(mi image.MemberImage) bool { return mi.Client.ID == *clientID || mi.InstanceID != nil }) {
+	if im == nil || clientID == nil || !im.Positions.AnySecured() || !im.MayHaveClient(*clientID) {
 		return
 	}
 	for _, t := range topics {

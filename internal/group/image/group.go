@@ -152,3 +152,8 @@ func (im *Group) Refusal(instance *string) Code {
 	}
 	return UnknownMemberID
 }
+
+// MayHaveClient reports whether a client id may be that of a member. The image may have the one of a static member's predecessor.
+func (im *Group) MayHaveClient(clientID string) bool {
+	return slices.ContainsFunc(im.Members, func(m MemberImage) bool { return m.Client.ID == clientID || m.InstanceID != nil })
+}

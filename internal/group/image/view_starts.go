@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
-// ViewStart is the offset at which a group has begun to read a real partition of a view. It is no commit, and no client sees it: the
-// virtual partitions without an offset get it once their real partition has a commit.
+// ViewStart is the offset at which a group has begun to read a real partition of a view. It is no commit: the virtual partitions
+// without an offset get it once their real partition has a commit. Only the members of a scaled application are told it before.
 type ViewStart struct {
 	View      string
 	ID        TopicID

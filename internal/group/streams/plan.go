@@ -36,9 +36,6 @@ func layoutOf(r *kind.LeaderState, topic string) string {
 	return ""
 }
 
-// partitionCount returns 0 for a topic that does not exist.
-func partitionCount(r *kind.LeaderState, topic string) int32 { return r.Durable.PartitionsOf(topic) }
-
 func (g *Group) setTopology(t *topology.Topology) {
 	g.topology = t
 	g.topics = t.Topics()
@@ -80,7 +77,7 @@ func (g *Group) resolve() *resolution {
 // overtaken by an older one.
 func (g *Group) agrees(topics []string, counts map[string]int32) bool {
 	for _, name := range topics {
-		if count, ok := counts[name]; !ok || count != partitionCount(g.Leader, name) {
+		if count, ok := counts[name]; !ok || count != g.Leader.Durable.PartitionsOf(name) {
 			return false
 		}
 	}

@@ -48,7 +48,7 @@ func resolveFor(r *kind.LeaderState, app *scale.App, t *topology.Topology) *reso
 		return shownTopic(r, app, name, sources)
 	})
 	return resolveWith(r, app, t, slices.DeleteFunc(t.Inputs(), func(name string) bool {
-		switch found := partitionCount(r, name); {
+		switch found := r.Durable.PartitionsOf(name); {
 		case !isNew(name):
 			return false
 		case found == 0:
@@ -171,7 +171,7 @@ func (r *resolution) runs(id tasks.ID) bool {
 func (g *Group) restorable(id tasks.ID) bool {
 	changelogs := g.topology.Subtopology(id.Subtopology).Changelogs
 	return len(changelogs) > 0 && !slices.ContainsFunc(changelogs, func(t topology.InternalTopic) bool {
-		return id.Partition >= partitionCount(g.Leader, t.Name)
+		return id.Partition >= g.Leader.Durable.PartitionsOf(t.Name)
 	})
 }
 
@@ -284,7 +284,7 @@ func (g *Group) CheckScaling(next *scale.App) error {
 		} else if c := next.Changelog(name); c != nil {
 			t.Partitions = c.Tasks(next.Target)
 		} else {
-			t.Partitions = partitionCount(g.Leader, name)
+			t.Partitions = g.Leader.Durable.PartitionsOf(name)
 		}
 		if next.Parted {
 			t.Pinned = t.Partitions
