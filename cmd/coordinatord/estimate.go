@@ -26,14 +26,15 @@ func (a *app) estimateCommand() *cobra.Command {
 	var topic, orderBy, keyless string
 	var consumers []int
 	var limits estimate.Limits
+	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "estimate --topic TOPIC --kafka-brokers host:port,...",
 		Short: "Predict what more consumers would gain on a topic's keys",
 		Long: `Reads a sample of a topic's newest records, and divides their keys among
-consumers as lanes, a view and workers would. Shows the speed-ups, the heaviest
-keys, and the factor for a view. Every record is taken to cost the same.
-Lanes follow --order-by and --keyless. Views and workers always order by key,
-and spread the records without one.
+consumers as lanes would, by --order-by and --keyless. Shows the speed-ups and the
+heaviest keys. Every record is taken to cost the same.
+--verbose adds a view, with its best factor, and workers. These always order by
+key, and spread the records without one.
 
 It connects to Kafka itself and needs no daemon. It needs only READ on the
 topic, joins no group, and writes nothing. The output shows keys.`,
@@ -72,14 +73,15 @@ topic, joins no group, and writes nothing. The output shows keys.`,
 			if c.output == formatJSON {
 				return a.printJSON(report)
 			}
-			return a.printEstimate(report, rule)
+			return a.printEstimate(report, rule, verbose)
 		}),
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&topic, "topic", "", "the topic to sample")
-	fs.IntSliceVar(&consumers, "consumers", nil, "group sizes to estimate; the factor is recommended for the largest (default 2,4,...,64)")
+	fs.IntSliceVar(&consumers, "consumers", nil, "group sizes to estimate; a view's factor is for the largest (default 2,4,...,64)")
 	fs.StringVar(&orderBy, "order-by", "key", "the `order` of lanes, as in lanes enable: key, header:NAME or none")
 	fs.StringVar(&keyless, "keyless", "ordered", "in lanes, records that lack the key or header stay `ordered` among themselves, or are spread (spread)")
+	fs.BoolVar(&verbose, "verbose", false, "also estimate a view and workers")
 	for _, name := range []string{"topic", "consumers", "order-by", "keyless"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}

@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/lane/order"
+	"github.com/coordinatord/coordinatord/internal/ops/attention"
 	"github.com/coordinatord/coordinatord/internal/ops/estimate"
 )
 
 // barWidth is the length of the longest bar, in characters. The table then fits into 80 columns.
 const barWidth = 28
 
-func (a *app) printEstimate(r *estimate.Report, rule order.Rule) error {
+func (a *app) printEstimate(r *estimate.Report, rule order.Rule, verbose bool) error {
 	extent := "all that it has"
 	if r.SampledOffsets < r.RetainedOffsets {
 		extent = "from the newest of " + strconv.FormatInt(r.RetainedOffsets, 10) + " offsets"
@@ -23,7 +24,7 @@ func (a *app) printEstimate(r *estimate.Report, rule order.Rule) error {
 		plural(r.Keys, "different key"), r.NullKeys, percentage(r.NullKeyShare)); err != nil {
 		return err
 	}
-	if err := a.printTable(speedUpTable(r)); err != nil {
+	if err := a.printTable(speedUpTable(r, verbose)); err != nil {
 		return err
 	}
 	heading, column, heaviest := "Heaviest keys", "KEY", r.HeaviestKeys
@@ -38,15 +39,19 @@ func (a *app) printEstimate(r *estimate.Report, rule order.Rule) error {
 			return err
 		}
 	}
-	lines := append(orderLines(r, rule), conclusions(r)...)
+	lines := orderLines(r, rule)
 	for _, note := range r.Notes {
 		lines = append(lines, "Note: "+note)
 	}
+	if verbose {
+		lines = append(lines, alternatives(r)...)
+	}
+	lines = append(lines, conclusion(r, rule)...)
 	_, err := fmt.Fprintf(a.stdout, "\n%s\n", strings.Join(lines, "\n"))
 	return err
 }
 
-func speedUpTable(r *estimate.Report) *table {
+func speedUpTable(r *estimate.Report, verbose bool) *table {
 	view := "VIEW"
 	if r.Factor > 0 {
 		view = fmt.Sprintf("VIEW-X%d", r.Factor)
@@ -63,6 +68,10 @@ func speedUpTable(r *estimate.Report) *table {
 			inView = times(s.View)
 		}
 		t.add(s.Consumers, times(s.Plain), times(s.Lanes), inView, times(s.Workers), times(s.Limit), bar)
+	}
+	if !verbose {
+		t.drop(view)
+		t.drop("WORKERS")
 	}
 	return t
 }
@@ -106,11 +115,27 @@ func orderLines(r *estimate.Report, rule order.Rule) (lines []string) {
 	return lines
 }
 
-// conclusions says what follows for the largest group of a report.
-func conclusions(r *estimate.Report) (lines []string) {
+// conclusion says what lanes gain for the largest group of a report, and how to switch them on with the rule that was estimated.
+func conclusion(r *estimate.Report, rule order.Rule) []string {
 	s := r.SpeedUps[len(r.SpeedUps)-1]
-	lines = append(lines, fmt.Sprintf("With %s, against today: lanes are %s times as fast, and workers %s times.",
-		plural(s.Consumers, "consumer"), times(s.Lanes/s.Plain), times(s.Workers/s.Plain)))
+	command := "  coordinatord lanes enable GROUP"
+	if rule.By != order.Key {
+		command += " --order-by " + printable(attention.ShellWord(rule.OrderBy()))
+	}
+	if rule.By != order.None && !rule.Together {
+		command += " --keyless spread"
+	}
+	return []string{
+		fmt.Sprintf("With %s, lanes are %s times as fast as today.", plural(s.Consumers, "consumer"), times(s.Lanes/s.Plain)),
+		"To use them, point the group's bootstrap.servers at a daemon, and run:",
+		command,
+	}
+}
+
+// alternatives is like conclusion, for workers and a view.
+func alternatives(r *estimate.Report) (lines []string) {
+	s := r.SpeedUps[len(r.SpeedUps)-1]
+	lines = append(lines, fmt.Sprintf("%s would be %s times as fast as today.", plural(s.Consumers, "worker"), times(s.Workers/s.Plain)))
 	if r.Factor == 0 {
 		return append(lines, "No factor is recommended: a view would gain less than 10 %.")
 	}

@@ -20,8 +20,10 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 	var c clientFlags
 	cmd := &cobra.Command{
 		Use:   "describe GROUP...",
-		Short: "Show members, offsets and lag of groups",
-		Args:  atLeastOneGroup,
+		Short: "Show where groups run, their lag, and what limits them",
+		Long: `Says first where a group runs, whether it can roll back to Kafka, its lag in records
+and in time, what limits it, and the next step. Its members and offsets follow.`,
+		Args: atLeastOneGroup,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
@@ -38,23 +40,69 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 				if i > 0 {
 					fmt.Fprintln(a.stdout)
 				}
-				if err := a.printGroup(&groups[i], verbose); err != nil {
+				if err := a.printGroup(overview{&groups[i], a.connectionFlags(cmd)}, verbose); err != nil {
 					return err
 				}
 			}
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVar(&verbose, "verbose", false, "for a range group, also show the offsets by worker and each partition's frontier")
+	cmd.Flags().BoolVar(&verbose, "verbose", false, "also show each lane, key range and parked key, and the lag in offsets")
 	c.httpFlags(cmd)
 	return cmd
 }
 
-func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
-	about := ""
-	if g.LagPartial {
-		about = " (at least: some log end offsets are unknown)"
+func (a *app) printGroup(o overview, verbose bool) error {
+	g := o.Group
+	notes := scalingLine(g.Scaling) + pauseLine(g.Pause) + laneNotes(g) + workerNotes(g) + stuckKeysText(o)
+	if verbose {
+		notes += detailLines(g)
 	}
+	if _, err := fmt.Fprint(a.stdout, o.text(), paragraph(notes), "\n"); err != nil {
+		return err
+	}
+	if g.Streams != nil {
+		if err := a.printStreamsMembers(g); err != nil {
+			return err
+		}
+	} else if t := memberTable(g, verbose); len(t.rows) > 0 {
+		if err := a.printTable(t); err != nil {
+			return err
+		}
+	}
+	if t := offsetTable(g, verbose); len(t.rows) > 0 {
+		if err := a.printTable(t); err != nil {
+			return err
+		}
+	}
+	if err := a.printStaged(g.Staged); err != nil || !verbose {
+		return err
+	}
+	if len(g.Parked) > 0 {
+		if err := a.printParked(g.Parked, false); err != nil {
+			return err
+		}
+	}
+	if g.Lanes != nil && g.Shared != nil {
+		if t := laneTable(g.Shared); len(t.rows) > 0 {
+			if err := a.printTable(t); err != nil {
+				return err
+			}
+		}
+	}
+	return a.printRanges(g.Shared)
+}
+
+// paragraph puts an empty line before lines, if there are any.
+func paragraph(lines string) string {
+	if lines == "" {
+		return ""
+	}
+	return "\n" + lines
+}
+
+// detailLines has the state of a group in the terms of its protocol, and of the daemon's log.
+func detailLines(g *httpapi.Group) string {
 	generation, protocol := "generation", "protocol"
 	if g.Consumer != nil || g.Streams != nil {
 		generation, protocol = "epoch", "assignor"
@@ -63,34 +111,15 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 	if g.Home == httpapi.HomeKafka && g.Generation < 0 {
 		number = "?"
 	}
-	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %s, %s, %s %s, lag %d%s\n%s%s", printable(g.Group), g.State,
-		generation, number, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag), homeLine(g.GroupHome)+scalingLine(g.Scaling)+pauseLine(g.Pause)); err != nil {
-		return err
-	}
-	if g.Streams != nil {
-		if err := a.printStreamsMembers(g); err != nil {
-			return err
+	lines := fmt.Sprintf("%s %s, %s %s, lag of %s\n", generation, number, protocol, cmp.Or(printable(g.Protocol), "none"), offsetLagText(g)) + homeLine(g.GroupHome)
+	if l := g.Lanes; l != nil {
+		lines += "lanes: " + printable(l.Mode)
+		if l.UsefulConsumers > 0 {
+			lines += fmt.Sprintf("; up to %s can be of use%s", plural(l.UsefulConsumers, "consumer"), prefixed(": ", l.UsefulReason))
 		}
-	} else if t := memberTable(g); len(t.rows) > 0 {
-		if err := a.printTable(t); err != nil {
-			return err
-		}
+		lines += "\n"
 	}
-	if t := offsetTable(g); len(t.rows) > 0 {
-		if err := a.printTable(t); err != nil {
-			return err
-		}
-	}
-	if err := a.printStaged(g.Staged); err != nil {
-		return err
-	}
-	if err := a.printStuckKeys(g); err != nil {
-		return err
-	}
-	if g.Lanes != nil {
-		return a.printLanes(g, verbose)
-	}
-	return a.printRanges(g.Shared, verbose)
+	return lines
 }
 
 func homeLine(h httpapi.GroupHome) string {
@@ -132,12 +161,12 @@ func scalingLine(s *httpapi.Scaling) string {
 }
 
 // memberTable has a row for every member.
-func memberTable(g *httpapi.Group) *table {
+func memberTable(g *httpapi.Group, verbose bool) *table {
 	t := &table{heading: []string{"MEMBER", "INSTANCE", "CLIENT", "HOST", "HEARD", "ASSIGNMENT"}}
 	if g.Consumer != nil {
 		t.heading = append(t.heading, "TARGET", "EPOCH", "PROTOCOL")
 	}
-	lanes := laneWords(g.Shared)
+	lanes := laneWords(g.Shared, verbose)
 	for i := range g.Members {
 		m := &g.Members[i]
 		parts := append(partitionWords(m.Assignment), lanes[m.MemberID]...)
@@ -174,8 +203,8 @@ func partitionWords(topics []httpapi.TopicPartition) (words []string) {
 	return words
 }
 
-// offsetTable has a row for every partition of the group's topics, by topic and partition.
-func offsetTable(g *httpapi.Group) *table {
+// offsetTable has a row for every partition of the group's topics, by topic and partition. Only a verbose one has the lag in offsets.
+func offsetTable(g *httpapi.Group, verbose bool) *table {
 	type partition struct {
 		topic string
 		id    int32
@@ -211,10 +240,13 @@ func offsetTable(g *httpapi.Group) *table {
 	t := &table{heading: []string{"TOPIC", "PARTITION", "OFFSET", "LOG-END", "LAG", "MEMBER", "LAG-RECORDS", "LAG-TIME"}}
 	for _, r := range sorted {
 		owners := strings.Join(r.owners, " ")
-		if g.Lanes != nil && len(r.owners) > 1 { // the table of lanes names them
+		if g.Lanes != nil && len(r.owners) > 1 { // the table of members names them
 			owners = plural(len(r.owners), "member")
 		}
 		t.add(r.at.topic, r.at.id, r.cells[0], r.cells[1], r.cells[2], owners, recordsText(&r.lag), ageText(&r.lag))
+	}
+	if !verbose {
+		t.drop("LAG")
 	}
 	return t
 }

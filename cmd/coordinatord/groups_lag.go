@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"strconv"
 	"time"
 
@@ -41,20 +40,28 @@ func estimateMark(l *httpapi.RecordLag) string {
 	return ""
 }
 
-// recordLagLine is the line below a group's heading; empty if nothing was measured.
-func recordLagLine(l *httpapi.RecordLag) string {
+// lagText is the lag of a whole group: in records and time, or in offsets if it has no measurement.
+func lagText(g *httpapi.Group) string {
+	l := &g.RecordLag
 	switch {
 	case l.LagError != "":
-		return fmt.Sprintf("unprocessed: unknown: %s\n", printable(l.LagError))
+		return "unknown: " + l.LagError
 	case l.LagRecords == nil:
-		return ""
+		return offsetLagText(g)
 	}
-	line := "unprocessed: " + estimateMark(l) + plural(int(*l.LagRecords), "record")
+	text := estimateMark(l) + plural(int(*l.LagRecords), "record")
 	if *l.LagRecords > 0 && l.LagSeconds != nil {
-		line += ", the oldest " + ageText(l) + " old"
+		text += ", the oldest " + ageText(l) + " old"
 	}
 	if l.LagEstimated {
-		line += " (estimated)"
+		text += " (estimated)"
 	}
-	return line + "\n"
+	return text
+}
+
+func offsetLagText(g *httpapi.Group) string {
+	if g.LagPartial {
+		return plural(int(g.Lag), "offset") + " (at least: some log end offsets are unknown)"
+	}
+	return plural(int(g.Lag), "offset")
 }

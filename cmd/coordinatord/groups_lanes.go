@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"strconv"
 	"time"
 
@@ -12,47 +11,17 @@ import (
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
-// printLanes prints the state of a group's lanes, and the owner of each range.
-func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
+// laneNotes has the options of a group's lanes, and whatever limits them.
+func laneNotes(g *httpapi.Group) string {
 	l := g.Lanes
-	state := "no partition is split"
-	if l.Split > 0 {
-		state = fmt.Sprintf("%s split into %s", plural(l.Split, "partition"), plural(l.Lanes, "lane"))
-	}
-	if l.Repeated > 0 {
-		state += fmt.Sprintf("; merges have repeated up to %s", plural(int(l.Repeated), "committed record"))
+	if l == nil {
+		return ""
 	}
 	lines := noteLines(l)
-	if l.UsefulConsumers > l.Members { // otherwise a note says so
-		lines += prefixed(fmt.Sprintf("up to %d consumers can be of use: ", l.UsefulConsumers), l.UsefulReason) + "\n"
+	if l.Repeated > 0 {
+		lines += "note: merges have repeated up to " + plural(int(l.Repeated), "committed record") + "\n"
 	}
-	lines += rateLines(g) + rollbackLine(g)
-	if _, err := fmt.Fprintf(a.stdout, "lanes %s: %s\n%s", printable(l.Mode), state, lines); err != nil || g.Shared == nil {
-		return err
-	}
-	if t := laneTable(g.Shared); len(t.rows) > 0 {
-		if err := a.printTable(t); err != nil {
-			return err
-		}
-	}
-	if verbose {
-		return a.printRanges(g.Shared, true)
-	}
-	return nil
-}
-
-// rollbackLine says what it would cost to deploy a group with Kafka's address now. Kafka keeps one offset for a partition, which is that of
-// the slowest lane.
-func rollbackLine(g *httpapi.Group) string {
-	switch l := g.Lanes; {
-	case g.Home == httpapi.HomeKafka:
-		return ""
-	case l.Spread > 0:
-		return fmt.Sprintf("rollback: wait for lanes disable first; without that, up to %s would repeat now\n", plural(int(l.Spread), "committed record"))
-	case l.Split > 0:
-		return "rollback: no committed record would repeat now; wait for lanes disable first, so that it stays so\n"
-	}
-	return "rollback: no committed record would repeat now\n"
+	return lines + rateLines(g)
 }
 
 // laneTable has a row for each range. Whole partitions and the ranges of workers have no lane number.
@@ -82,8 +51,9 @@ func delayText(r *httpapi.Range) string {
 	return (time.Duration(r.DelayMs) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-// laneWords returns, by member id, words such as "orders:lanes=100-103" for the lanes that the member holds.
-func laneWords(s *httpapi.RangeGroup) map[string][]string {
+// laneWords returns, by member id, words such as "orders:lanes=100-103" for the lanes that the member holds; unless verbose,
+// only their count.
+func laneWords(s *httpapi.RangeGroup, verbose bool) map[string][]string {
 	if s == nil {
 		return nil
 	}
@@ -102,7 +72,11 @@ func laneWords(s *httpapi.RangeGroup) map[string][]string {
 	words := make(map[string][]string, len(held))
 	for member, topics := range held {
 		for _, topic := range sortedKeys(topics) {
-			words[member] = append(words[member], topic+":lanes="+joinInts(topics[topic]))
+			word := "(" + plural(len(topics[topic]), "lane") + " of " + topic + ")"
+			if verbose {
+				word = topic + ":lanes=" + joinInts(topics[topic])
+			}
+			words[member] = append(words[member], word)
 		}
 	}
 	return words

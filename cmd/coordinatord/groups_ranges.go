@@ -3,13 +3,26 @@ package main
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
+// workerNotes says why more workers would not be faster. The notes of lanes say the same for a group that has them.
+func workerNotes(g *httpapi.Group) string {
+	if g.Shared == nil || g.Lanes != nil {
+		return ""
+	}
+	var b strings.Builder
+	for _, note := range g.Shared.Notes {
+		b.WriteString(prefixed("note: ", note) + "\n")
+	}
+	return b.String()
+}
+
 // printRanges prints the workers and key ranges of a range group.
-func (a *app) printRanges(s *httpapi.RangeGroup, verbose bool) error {
+func (a *app) printRanges(s *httpapi.RangeGroup) error {
 	if s == nil {
 		return nil
 	}
@@ -17,16 +30,7 @@ func (a *app) printRanges(s *httpapi.RangeGroup, verbose bool) error {
 		s.Epoch, plural(len(s.Workers), "worker"), s.ReadAmplification); err != nil {
 		return err
 	}
-	for _, note := range s.Notes {
-		if _, err := fmt.Fprintln(a.stdout, prefixed("note: ", note)); err != nil {
-			return err
-		}
-	}
-	var tables []*table
-	if verbose {
-		tables = append(tables, workerTable(s), frontierTable(s))
-	}
-	for _, t := range append(tables, rangeTable(s)) {
+	for _, t := range []*table{workerTable(s), frontierTable(s), rangeTable(s)} {
 		if len(t.rows) == 0 {
 			continue
 		}

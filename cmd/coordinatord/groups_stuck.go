@@ -3,31 +3,29 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
-	"github.com/coordinatord/coordinatord/internal/ops/attention"
-	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 )
 
 // maxShownStalls keeps the description short in an outage, which stalls every partition.
 const maxShownStalls = 5
 
-// printStuckKeys prints a group's stalled offsets, its probe and its parked keys.
-func (a *app) printStuckKeys(g *httpapi.Group) error {
+// stuckKeysText has the lines of a group's stalled offsets, its probe and its parked keys.
+func stuckKeysText(g overview) string {
+	var b strings.Builder
 	for _, line := range slices.Concat(stallLines(g), probeLines(g.Lanes)) {
-		fmt.Fprintln(a.stdout, printable(line))
+		b.WriteString(printable(line) + "\n")
 	}
-	if len(g.Parked) == 0 {
-		return nil
+	if len(g.Parked) > 0 {
+		fmt.Fprintf(&b, "parked: %s with %s, apart from the lag; see keys list, keys retry and keys skip\n",
+			plural(len(g.Parked), "key"), plural(int(g.ParkedRecords), "record"))
 	}
-	fmt.Fprintf(a.stdout, "parked: %s with %s, apart from the lag; see keys list, keys retry and keys skip\n",
-		plural(len(g.Parked), "key"), plural(int(g.ParkedRecords), "record"))
-	return a.printParked(g.Parked, false)
+	return b.String()
 }
 
-func stallLines(g *httpapi.Group) (lines []string) {
+func stallLines(g overview) (lines []string) {
 	if len(g.Stalls) == 0 {
 		return nil
 	}
@@ -37,11 +35,19 @@ func stallLines(g *httpapi.Group) (lines []string) {
 	if more := len(g.Stalls) - maxShownStalls; more > 0 {
 		lines = append(lines, fmt.Sprintf("stalled: %d more", more))
 	}
-	// Only a record that the daemon has read can have reached a consumer, and failed there.
-	if i := slices.IndexFunc(g.Stalls, func(s laneconfig.Stall) bool { return s.Unread == "" }); i >= 0 {
-		lines = append(lines, stallAdvice(g, g.Stalls[i])...)
+	if s := firstRead(g.Stalls); s != nil {
+		lines = append(lines, stallAdvice(g, s)...)
 	}
 	return lines
+}
+
+// firstRead returns the first stall at a record that the daemon has read, or nil. Only such a record can have reached a consumer, and
+// failed there.
+func firstRead(stalls []laneconfig.Stall) *laneconfig.Stall {
+	if i := slices.IndexFunc(stalls, func(s laneconfig.Stall) bool { return s.Unread == "" }); i >= 0 {
+		return &stalls[i]
+	}
+	return nil
 }
 
 func stallLine(s laneconfig.Stall) string {
@@ -58,22 +64,21 @@ func stallLine(s laneconfig.Stall) string {
 	return fmt.Sprintf("stalled: %s/%d at offset %d, for %s", s.Topic, s.Partition, s.Offset, lasted)
 }
 
-func stallAdvice(g *httpapi.Group, s laneconfig.Stall) (lines []string) {
-	if g.Streams != nil || g.Protocol == "stream" {
+func stallAdvice(g overview, s *laneconfig.Stall) (lines []string) {
+	if g.isStreams() {
 		return []string{"Kafka Streams cannot park keys: its exception handlers decide on a record that fails."}
 	}
-	group := attention.ShellWord(g.Group)
-	lanes := g.Lanes != nil && g.Lanes.Mode != lane.Off.String()
+	lanes := g.lanesOn()
 	workers := g.Shared != nil && !lanes
 	lines = append(lines, "If one record fails, there or later in its batch, park its key. The consumer's log has its OFFSET:")
 	if !lanes && !workers {
-		lines = append(lines, "  coordinatord lanes enable --group "+group)
+		lines = append(lines, "  "+g.command("lanes enable"))
 	}
-	lines = append(lines, fmt.Sprintf("  coordinatord keys park --group %s --topic %s --partition %d --offset OFFSET", group, s.Topic, s.Partition))
+	lines = append(lines, "  "+g.command("keys park", fmt.Sprintf("--topic %s --partition %d --offset OFFSET", s.Topic, s.Partition)))
 	if workers || lanes && g.Lanes.ParkAfter != 0 {
 		return lines
 	}
-	return append(lines, "Or let the daemon find it:", "  coordinatord lanes enable --group "+group+" --park-after 1m")
+	return append(lines, "Or let the daemon find it:", "  "+g.command("lanes enable", "--park-after 1m"))
 }
 
 func probeLines(g *laneconfig.Group) []string {
@@ -86,7 +91,7 @@ func probeLines(g *laneconfig.Group) []string {
 		lines[0] += ", at member " + p.Member
 	}
 	if s := p.Suspect; s != nil {
-		lines = append(lines, fmt.Sprintf("suspect: %s/%d at offset %d, slot %08x", s.Topic, s.Partition, s.Offset, s.Slot))
+		lines = append(lines, fmt.Sprintf("suspect: %s/%d at offset %d", s.Topic, s.Partition, s.Offset))
 	}
 	return lines
 }

@@ -18,7 +18,7 @@ func TestOffsetTable(t *testing.T) {
 			{Topic: "b", Partition: 10, Offset: 5, LogEnd: &end, Lag: &lag, LagRecords: new(int64(3)), LagSeconds: new(2.0)},
 			{Topic: "a", Partition: 0, Offset: 7, LagError: "no leader"},
 		},
-	})
+	}, true)
 	require.Equal(t, [][]string{
 		{"a", "0", "7", "?", "?", "-", "?", "?"},
 		{"b", "2", "-", "-", "-", "m", "-", "-"},
@@ -31,7 +31,7 @@ func TestMemberTable(t *testing.T) {
 	table := memberTable(&httpapi.Group{Leader: "a", Members: []httpapi.Member{
 		{MemberID: "a", ClientID: "c", Host: "/h", LastHeard: at, Assignment: []httpapi.TopicPartition{{Topic: "t", Partitions: []int32{1, 0}}}},
 		{MemberID: "b", ClientID: "c", Host: "/h", LastHeard: at, Silent: true, Reason: "there are more members than partitions"},
-	}})
+	}}, false)
 	require.Equal(t, [][]string{
 		{"a (leader)", "-", "c", "/h", "2026-06-01T12:00:03Z", "t:0-1"},
 		{"b", "-", "c", "/h", "silent since 2026-06-01T12:00:03Z", "nothing: there are more members than partitions"},

@@ -101,11 +101,7 @@ func TestKeysStayText(t *testing.T) {
 
 func TestDescribeNamesAStallAndASuspect(t *testing.T) {
 	g := httpapi.Group{Group: "it's $HOME", Stalls: []laneconfig.Stall{{Topic: "t", Partition: 2, Offset: 7, Seconds: 61, Uncommitted: true}}}
-	text := func() string {
-		var out strings.Builder
-		require.NoError(t, (&app{stdout: &out}).printStuckKeys(&g))
-		return out.String()
-	}
+	text := func() string { return stuckKeysText(overview{Group: &g}) }
 	require.Regexp(t, `^possibly stalled: t/2 has had no commit for 1m1s; its consumer begins at offset 7 or later\n`, text())
 	require.NotContains(t, text(), "reset-offsets", "that could replay the topic's history")
 	g.Stalls[0].Uncommitted = false
@@ -115,5 +111,5 @@ func TestDescribeNamesAStallAndASuspect(t *testing.T) {
 	require.Contains(t, text(), "--park-after 1m\n")
 	g.Lanes.ParkAfter = lane.MinParkAfter
 	g.Lanes.Probe = &lane.Probe{Failures: 2, Suspect: &lane.Suspect{Topic: "t", Partition: 2, Offset: 9}}
-	require.Regexp(t, `OFFSET\nprobe: .*2 failed trials\nsuspect: t/2 at offset 9,`, text())
+	require.Regexp(t, `OFFSET\nprobe: .*2 failed trials\nsuspect: t/2 at offset 9\n`, text())
 }

@@ -23,7 +23,7 @@ func rateLines(g *httpapi.Group) string {
 	if l.Rate != nil {
 		lines = fmt.Sprintf("rate: %.0f of at most %d records a second\n", min(l.Rate.Served, float64(l.MaxRate)), l.MaxRate)
 	}
-	return lines + "rollback: " + limit + " ends with it, and with lanes disable\n"
+	return lines + "note: " + limit + " ends with a rollback, and with lanes disable\n"
 }
 
 // warnOfRate adds to the report of an export that the group's limit stays behind. A user who may not see the limit can still export.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -56,6 +57,15 @@ func (t *table) add(cells ...any) {
 		}
 	}
 	t.rows = append(t.rows, row)
+}
+
+// drop removes the column of a heading, which must exist.
+func (t *table) drop(heading string) {
+	at := slices.Index(t.heading, heading)
+	t.heading = slices.Delete(t.heading, at, at+1)
+	for i, row := range t.rows {
+		t.rows[i] = slices.Delete(row, at, at+1)
+	}
 }
 
 func (a *app) printTable(t *table) error {

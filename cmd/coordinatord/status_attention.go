@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,11 +27,12 @@ func (c *clientFlags) attention(ctx context.Context, cluster *httpapi.Cluster) (
 	return httpapi.Attention{Items: []attention.Item{}, Unknown: []string{cause}}
 }
 
-// connectionFlags returns the flags, each after a space, with which another command reaches the daemon that status has reached.
+// connectionFlags returns the flags, each after a space, with which another command reaches the daemon that this one has reached.
 func (a *app) connectionFlags(cmd *cobra.Command) string {
 	var words []string
 	for _, word := range a.commandWords(cmd, nil, "output") {
-		if strings.HasPrefix(word, "--") && !strings.HasPrefix(word, "--short") && !strings.HasPrefix(word, "--timeout") {
+		name, _, _ := strings.Cut(word, "=")
+		if strings.HasPrefix(name, "--") && !slices.Contains([]string{"--short", "--timeout", "--verbose", "--" + groupFlag}, name) {
 			words = append(words, word)
 		}
 	}

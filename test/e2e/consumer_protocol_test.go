@@ -110,7 +110,7 @@ func TestConsumerProtocolForOperators(t *testing.T) {
 	kafka.await("g", 6)
 
 	require.Regexp(t, `g +Stable +consumer +consumer +partitions`, run(exitOK, "groups", "list"))
-	require.Regexp(t, `(?s)Stable, epoch 2, 1 member, assignor uniform, lag 14.* t:0 +t:0 +2 +consumer`, run(exitOK, "groups", "describe", "g"))
+	require.Regexp(t, `(?s)Stable, 1 member.*epoch 2, assignor uniform, lag of 14 .* t:0 +t:0 +2 +consumer`, run(exitOK, "groups", "describe", "g", "--verbose"))
 	id, _ := client.GroupMetadata()
 	var key httpapi.Key
 	_, body := d.get("/v1/groups/g/key?topic=t&key=k")

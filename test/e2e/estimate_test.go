@@ -53,10 +53,16 @@ func TestEstimateNeedsOnlyReadAndNoDaemon(t *testing.T) {
 
 	r := as("reader", "--topic", "orders")
 	require.Equal(t, exitOK, r.code, r.stderr)
+	require.Regexp(t, `(?s)\n64 +1\.0 +2\.7 +4\.0 +█.*lanes are 2\.7 times as fast as today.*\n  coordinatord lanes enable GROUP\n$`, r.stdout)
+	require.NotRegexp(t, `VIEW|WORKERS|views create`, r.stdout)
+	require.Regexp(t, `lanes enable GROUP --keyless spread\n$`, as("reader", "--topic", "orders", "--keyless", "spread").stdout)
+	require.Regexp(t, `lanes enable GROUP --order-by none\n$`, as("reader", "--topic", "orders", "--order-by", "none").stdout)
+
+	r = as("reader", "--topic", "orders", "--verbose")
 	require.Contains(t, r.stdout, "They have 651 different keys, and 100 (10.00 %) have a null key.")
 	// The records without a key stay in order, in a slot that happens to lie in the heaviest key's lane.
 	require.Regexp(t, `(?m)^64 +1\.0 +2\.7 +3\.\d +4\.0 +4\.0 +█{7}▒+·*$`, r.stdout)
-	require.Regexp(t, `(?m)^64 +1\.0 +3\.\d +3\.\d +4\.0 +4\.0 `, as("reader", "--topic", "orders", "--keyless", "spread").stdout)
+	require.Regexp(t, `(?m)^64 +1\.0 +3\.\d +3\.\d +4\.0 +4\.0 `, as("reader", "--topic", "orders", "--keyless", "spread", "--verbose").stdout)
 	require.Contains(t, r.stdout, `25.00 %  250      0          "\x1b[2Jgröße\t\xff"`)
 	require.NotContains(t, r.stdout, "\x1b")
 	require.Contains(t, r.stdout, "The heaviest key limits the speed-up to 4.0")

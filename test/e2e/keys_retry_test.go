@@ -45,7 +45,7 @@ func TestABadPolicyChangesNothing(t *testing.T) {
 	d.says(exitOK, "keys park g --key k", "--retry-after delivers it again")
 	d.says(exitOK, "keys list g", "gets retry 1 of 1 from")
 	d.says(exitOK, "keys park g --key k --no-retry", "wait until keys retry")
-	d.says(exitOK, "groups describe g", "is not retried")
+	d.says(exitOK, "groups describe g --verbose", "is not retried")
 }
 
 // pickyConsumer commits all records but those of the value "bad", and those behind one in its lane. It writes a record of another key

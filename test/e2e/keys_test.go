@@ -98,7 +98,7 @@ func TestKeysOfAStoppedGroup(t *testing.T) {
 	d.says(exitOK, "keys park g --key-hex ff1b", "the key hex:ff1b")
 	d.says(exitOK, "keys park g --key=", `the key ""`)
 	d.awaitOutput("keys list g", `^orders +0 +0 +1 +\w{8} +operator +parked .* 5 +0 +9h\S+ +"secret"$`, ` 2 +0 +\S+ +null$`, `hex:ff1b$`, ` ""$`)
-	d.awaitOutput("groups describe g", `^unprocessed: 0 records`, `^parked: 4 keys with 9 records`)
+	d.awaitOutput("groups describe g", `^lag: +0 records`, `^parked: 4 keys with 9 records`)
 	_, described := d.get("/v1/groups/g")
 	d.logged(`key parked.*ANONYMOUS`)
 	require.NotContains(t, described+d.stderr(), "secret")
@@ -146,8 +146,11 @@ func TestAParkedKeyLastsUntilTheGroupIsBackOnKafka(t *testing.T) {
 	d.says(exitOK, "keys park g --key bad", "Parked")
 	member := laneMember(t, d, "app")
 	number := commitUntil(t, member, 2, 4)[2].Partition
-	d.awaitOutput("groups describe g", `, lag 0$`, `^unprocessed: 0 records$`, `^home: daemon, guarded`)
+	d.awaitOutput("groups describe g --verbose", `, lag of 0 offsets$`, `^lag: +0 records$`, `^home: daemon, guarded`,
+		`^rollback: only once its members here have stopped, since it has parked keys`, `^next: +coordinatord keys list --group g --daemon=\S+$`)
 	d.awaitOutput("whois g --topic orders --key bad", `^state .*parked`)
+	d.says(exitOK, "whois g --topic orders --partition 0 --offset 2", `^key +"b"$`)
+	d.says(exitFailed, "whois g --topic orders --partition 0 --offset 99", "no record at offset 99")
 	lab.Await(t, func(a *lab.Attempt) {
 		lag := getJSON[httpapi.GroupLag](d, "/v1/groups/g/lag?per_consumer=1")
 		require.Equal(a, []int64{0, 2}, []int64{*lag.WantedConsumers, lag.ParkedRecords})
@@ -168,7 +171,7 @@ func TestAParkedKeyLastsUntilTheGroupIsBackOnKafka(t *testing.T) {
 	d.says(exitOK, "groups export g --force --to "+kafka.addr, "repeat up to 4 records")
 
 	member = laneMember(t, d, "app")
-	d.awaitOutput("groups describe g", `^home: daemon, guarded`, `orders:lanes=`)
+	d.awaitOutput("groups describe g --verbose", `^home: daemon, guarded`, `orders:lanes=`)
 	direct := kafkaClient(t, kafka.addr, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	d.awaitDescribed("g", "waits at Kafka.*parked keys")
 	d.awaitMetric("groups_contested 1")

@@ -98,7 +98,7 @@ func TestGroupsWithDifferentOrdersShareATopic(t *testing.T) {
 		"none":   startOrderedGroup(t, d, "none", "--order-by", "none"),
 	}
 	for name := range groups {
-		d.awaitOutput("groups describe "+name, `^orders +0 +20 +20 +0 +2 members`)
+		d.awaitOutput("groups describe "+name, `^orders +0 +20 +20 +2 members`)
 	}
 	writeInvoices(t, d, invoices, orderedRecords)
 
@@ -113,7 +113,7 @@ func TestGroupsWithDifferentOrdersShareATopic(t *testing.T) {
 			got[i] = len(groups[name].lanesOf(t, invoices, orderedRecords, selected)) == 1
 		}
 		require.Equal(t, want, got, name)
-		d.awaitOutput("groups describe "+name, `^orders +0 +400 +400 +0 +2 members`)
+		d.awaitOutput("groups describe "+name, `^orders +0 +400 +400 +2 members`)
 	}
 
 	number := groups["header"].lanesOf(t, invoices, orderedRecords, seventh)[0]
@@ -133,7 +133,7 @@ func TestGroupsWithDifferentOrdersShareATopic(t *testing.T) {
 
 	d.says(exitOK, "lanes enable key --order-by none", "--order-by=none")
 	d.awaitOutput("lanes list --output json", `(?s)"group": "key",[^}]*"split_partitions": 1,[^}]*"order": "none"`)
-	d.awaitOutput("groups describe key", `^orders +0 +800 +800 +0 +2 members`)
+	d.awaitOutput("groups describe key", `^orders +0 +800 +800 +2 members`)
 	writeInvoices(t, d, 2*orderedRecords, 3*orderedRecords)
 	require.Greater(t, len(groups["key"].lanesOf(t, 2*orderedRecords, 3*orderedRecords, keyed)), 1)
 	groups["key"].lanesOf(t, invoices, 3*orderedRecords, keyed)

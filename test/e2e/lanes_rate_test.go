@@ -42,7 +42,7 @@ func TestWhatOperatorsSeeOfARateLimit(t *testing.T) {
 		}
 	}()
 	d.awaitOutput("groups describe g", `^note: --max-rate is what limits the group, to 20 records a second`, `^rate: \d+ of at most 20 records a second$`,
-		`^rollback: the limit of 20 records a second ends with it, and with lanes disable$`)
+		`^limit: +the limit of 20 records a second$`, `^note: the limit of 20 records a second ends with a rollback, and with lanes disable$`)
 	stop()
 	member.Close()
 	d.awaitEmpty("g")

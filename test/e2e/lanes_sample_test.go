@@ -53,7 +53,7 @@ func TestCommandsSampleTheNewestRecords(t *testing.T) {
 		require.Equal(t, code, r.code)
 	}
 	estimate(exitOK, `fit no standard partitioner.*\n.*--order-by\.\n90 records \(10\.00 %\) have no key\..*--keyless spread\.\nTheir order limits the speed-up to 30\.0`)
-	estimate(exitOK, `(?s)Heaviest values of the header "invoice".*450 records \(50\.00 %\) have no header`, "--order-by", "header:invoice")
+	estimate(exitOK, `(?s)Heaviest values of the header "invoice".*450 records \(50\.00 %\) have no header.*enable GROUP --order-by '?header:invoice'?\n$`, "--order-by", "header:invoice")
 	estimate(exitFailed, `none of the 900 newest records of orders has the header "x"`, "--order-by", "header:x")
 	estimate(exitUsage, `--order-by: "value" is no order`, "--order-by", "value")
 	estimate(exitUsage, `--keyless: must be ordered or spread`, "--keyless", "x")

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ func splitUnevenly(t *testing.T, d *node, flags ...string) (members []*kgo.Clien
 	fromOthers(10, 210)
 	// The members have the client id that the commands begin with.
 	members = []*kgo.Client{laneMember(t, d, "coordinatord-cli"), laneMember(t, d, "coordinatord-cli")}
-	d.awaitOutput("groups describe g", `^orders +0 +10 +210 +200 +2 members +200 +\S+s$`)
+	d.awaitOutput("groups describe g", `^orders +0 +10 +210 +2 members +200 +\S+s$`)
 	lab.Await(t, func(a *lab.Attempt) {
 		fetches := members[0].PollFetches(testContext(t))
 		require.NoError(a, fetches.Err())
@@ -53,12 +54,19 @@ func TestLanesOfARunningGroup(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--topics", "orders:1")
 	splitUnevenly(t, d)
-	d.awaitOutput("groups describe g", ` orders:0 orders:lanes=1\d\d`, `^lanes on: 1 partition split into \d+ lanes$`,
-		`^rollback: wait for lanes disable first; without that, up to [1-9]\d+ committed records would repeat now$`,
+	brief := d.awaitOutput("groups describe g", ` orders:0 \(\d+ lanes? of orders\)$`, `^runs: +on the daemon, with 1 partition split into \d+ lanes$`,
+		`^rollback: safe after lanes disable; up to [1-9]\d+ committed records would repeat now$`)
+	require.NotRegexp(t, `(?i)slot|lease|frontier|key range|home|guard|00000000`, brief.stdout)
+	d.awaitOutput("groups describe g --verbose", ` orders:0 orders:lanes=1\d\d`, `^lanes: on; up to \d+ consumers`,
 		`^orders +0 +1\d\d +00000000-\w{8} +coordinatord-cli-\S+ +owned +\d+ +\S+s +\d+ +\S+s +-$`)
 	d.awaitOutput("groups list", `^g +Stable +classic +consumer +lanes `)
 	d.awaitOutput("lanes list", `^g +on +command +2 +1 +\d+ +-$`)
-	d.awaitOutput("whois --group g --topic orders --key 42", `^partition +orders/0 `, `^lane +1\d\d `, `^owner +.*coordinatord-cli-`)
+	owner := d.awaitOutput("whois --group g --topic orders --key 42", `^partition +orders/0 `, `^lane +1\d\d `, `^owner +coordinatord-cli-`)
+	require.NotRegexp(t, `slot|lease|frontier`, owner.stdout)
+	d.awaitOutput("whois --group g --topic orders --key 42 --verbose", `^slot +\w{8}$`, `^lease +\d+$`)
+	number := regexp.MustCompile(`(?m)^lane +(\d+)`).FindStringSubmatch(owner.stdout)[1]
+	byRecord := runCommand(t, nil, "whois", "g", "--topic", "orders", "--partition", number, "--offset", "42", "--http", d.HTTP)
+	require.Regexp(t, `(?s)^partition +orders/0\n.*\nlane +`+number+` .*\nkey +"42"\n$`, byRecord.stdout, byRecord.stderr)
 	lab.Await(t, func(a *lab.Attempt) {
 		_, metrics := d.get("/metrics")
 		require.Regexp(a, `(?m)^coordinatord_lanes [1-9]`, metrics)
@@ -69,8 +77,8 @@ func TestLanesOfARunningGroup(t *testing.T) {
 	d.awaitOutput("lanes list", `^g +off +command +2 +1 .*the faster lanes (wait for it at offset \d+|go on until it advances)`)
 	r := d.run("lanes", "disable", "g", "--force")
 	require.Regexp(t, `partitions are whole.\nIts lanes were not level: up to \d+ committed records will be delivered again.\n.*not counted.*\n$`, r.stdout, r.stderr)
-	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +\d+ +coordinatord-cli-\S+ +\d+ +\S+s$`)
-	d.awaitOutput("groups describe g", `^rollback: no committed record would repeat now$`)
+	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +coordinatord-cli-\S+ +\d+ +\S+s$`)
+	d.awaitOutput("groups describe g", `^rollback: safe; no committed record would repeat now$`)
 }
 
 func TestLanesDisableNeedsNoMember(t *testing.T) {

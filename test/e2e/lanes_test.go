@@ -56,7 +56,7 @@ func TestLanesSwitch(t *testing.T) {
 	d.awaitOutput("lanes list", `^auto-1 +off +command `)
 
 	kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("streams"), kgo.ConsumeTopics("orders"), kgo.Balancers(ownAssignor{kgo.RangeBalancer()}))
-	d.awaitOutput("groups describe streams", `Stable.*protocol stream,`)
+	d.awaitOutput("groups describe streams --verbose", `: Stable,`, `protocol stream,`)
 	r = d.run("lanes", "enable", "streams")
 	require.Equal(t, exitFailed, r.code)
 	require.Regexp(t, `cannot enable lanes for streams: .*view`, r.stderr)

@@ -302,7 +302,7 @@ func TestLagCountsPartitionsWithoutAnOffset(t *testing.T) {
 	daemon.commit("some", "t", 1)
 	lab.Await(t, func(a *lab.Attempt) {
 		require.EqualValues(a, 19, d.group("some").Lag)
-		require.Regexp(a, `t +2 +- +\d+ +\d+`, runCommand(t, nil, "groups", "describe", "some", "--http", d.HTTP).stdout)
+		require.Regexp(a, `t +2 +- +\d+ +\d+`, runCommand(t, nil, "groups", "describe", "some", "--verbose", "--http", d.HTTP).stdout)
 	})
 	daemon.join("none")
 	lab.Await(t, func(a *lab.Attempt) { require.EqualValues(a, 20, d.group("none").Lag) })

@@ -88,9 +88,9 @@ func TestOperatorCommands(t *testing.T) {
 		require.Regexp(t, `(?m)^g +Empty +classic +- +partitions `, r.stdout)
 	})
 	t.Run("describe", func(t *testing.T) {
-		r := runCommand(t, nil, "groups", "describe", "g", "--http", d.HTTP)
+		r := runCommand(t, nil, "groups", "describe", "g", "--verbose", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
-		require.Contains(t, r.stdout, "lag 7", "2, and 5 of the partition without an offset")
+		require.Contains(t, r.stdout, "lag of 7 offsets", "2, and 5 of the partition without an offset")
 		require.Regexp(t, `(?m)^orders +0 +3 +5 +2`, r.stdout)
 		require.Regexp(t, `(?m)^other +0 +4 +4 +0`, r.stdout)
 		r = runCommand(t, nil, "groups", "describe", "none", "--http", d.HTTP)

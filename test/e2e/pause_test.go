@@ -41,7 +41,7 @@ func TestAPauseSurvivesADeployAndARestart(t *testing.T) {
 	d.launch().serving()
 
 	next := laneMember(t, d, "next")
-	d.awaitOutput("groups describe g", `^group g: Stable, .* 1 member`, `^paused: since \S+ \(migration\), until groups resume$`)
+	d.awaitOutput("groups describe g", `^group g: Stable, 1 member`, `^next: +coordinatord groups resume --group g`, `^paused: since \S+ \(migration\), until groups resume$`)
 	require.Contains(t, d.followAdvice(attention.Paused), "paused: ")
 	require.Empty(t, d.group("g").Members[0].Assignment)
 	d.says(exitOK, "groups reset-offsets g --all-topics --shift-by -1 --running --execute", "stays paused")
@@ -184,7 +184,7 @@ func TestAReplayOfRunningLanesSparesAParkedKey(t *testing.T) {
 	d.says(exitOK, reset+"--to-latest", "1 parked key keep waiting")
 	require.Equal(t, waitsFrom, d.group("g").Parked[0].Committed)
 	d.says(exitOK, reset+"--to-earliest", "members go on")
-	d.awaitOutput("groups describe g", `^orders +0 +\d +211 +\d+ +2 members`, `split into \d+ lanes$`)
+	d.awaitOutput("groups describe g", `^orders +0 +\d +211 +2 members`, `split into \d+ lanes$`)
 	require.Len(t, d.group("g").Parked, 1)
 }
 

@@ -125,7 +125,7 @@ func TestWhatNeedsTheDaemonIsToldTheMissingACL(t *testing.T) {
 		s.kafka.commit(group, "t", 5)
 		missing := "the daemon's user lacks READ on the group " + group
 		for range 2 { // before the group has a record of its home, and afterwards
-			d.says(exitOK, "groups describe "+group, "home: kafka.*"+missing)
+			d.says(exitOK, "groups describe "+group, "^runs: +on Kafka: .*"+missing)
 			d.says(map[string]int{"denied": exitFailed, "described": exitOK}[group], "lanes check "+group+login, "^note: withheld: .*"+missing)
 			for _, command := range []string{
 				"lanes enable GROUP", "keys park --group GROUP --topic t --key k", "views move --group GROUP --to v",

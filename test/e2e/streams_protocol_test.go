@@ -196,7 +196,7 @@ func TestStreamsProtocolForOperators(t *testing.T) {
 	produce(t, d.Bootstrap, "g-counts-changelog", 0, 5)
 
 	require.Regexp(t, `g +Stable +streams +streams +tasks`, run(exitOK, "groups", "list"))
-	require.Regexp(t, `(?s)Stable, epoch \d, 1 member, assignor sticky, lag 15.* process-a +\d +0_0 .*0 +1 +t +g-counts-changelog.*t +0 +5 +20 .* a +15 +\S+s\n`, run(exitOK, "groups", "describe", "g"))
+	require.Regexp(t, `(?s)Stable, 1 member.*epoch \d, assignor sticky, lag of 15 .* process-a +\d +0_0 .*0 +1 +t +g-counts-changelog.*t +0 +5 +20 .* a +15 +\S+s\n`, run(exitOK, "groups", "describe", "g", "--verbose"))
 	var key httpapi.Key
 	_, body := d.get("/v1/groups/g/key?topic=t&key=k")
 	require.NoError(t, json.Unmarshal([]byte(body), &key))

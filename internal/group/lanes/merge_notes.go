@@ -34,10 +34,9 @@ func (mg *merger) whyNotMerged(cp *copartitioned) string {
 			}
 			switch delay, known := mg.watcher.DelayOf(key, r); {
 			case b.Pending && (!known || delay > balance.LateAfter || mg.leader.Now < mg.mergeAt):
-				return prefix + "lane " + r.String() + " has an unprocessed record at offset " + strconv.FormatInt(b.Next.Offset, 10) +
-					"; its member must commit the offset after its last record"
+				return prefix + "it has a backlog, from offset " + strconv.FormatInt(b.Next.Offset, 10)
 			case !known || delay > balance.LateAfter:
-				return prefix + "the next record of lane " + r.String() + " has not been found yet"
+				return prefix + "the next record of a lane has not been found yet"
 			}
 		}
 	}

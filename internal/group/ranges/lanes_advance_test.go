@@ -68,7 +68,7 @@ func TestARecordAtTheCommittedOffsetKeepsLanesFromMerging(t *testing.T) {
 	w.keep(1)
 	w.run(time.Minute)
 	require.NotNil(t, w.part(0).Lanes)
-	require.Contains(t, w.notes(), "has an unprocessed record at offset")
+	require.Contains(t, w.notes(), "is not merged: it has a backlog, from offset")
 
 	w.lastProcessed = false
 	w.run(time.Minute)

@@ -59,13 +59,13 @@ func (g *Group) describeMeasuredUse(d *event.LaneDescription) {
 	case balance.NoBacklog:
 		return
 	case balance.HeavyKey:
-		d.UsefulWhy = "one key in " + use.Range.String() + " of " + where + " has " + strconv.Itoa(use.Percent) + " % of the work"
+		d.UsefulWhy = "one key in " + where + " has " + strconv.Itoa(use.Percent) + " % of the work"
 	case balance.Slow:
-		d.UsefulWhy = "the backlog is that of a slow key in " + use.Range.String() + " of " + where
+		d.UsefulWhy = "the backlog is that of a slow key in " + where
 	case balance.Owners:
 		d.UsefulWhy = where + " has " + strconv.Itoa(use.Percent) + " % of the work, and " + ownersText(g.Group)
 	case balance.Unsplit:
-		d.UsefulWhy = use.Range.String() + " of " + where + " has " + strconv.Itoa(use.Percent) + " % of the work, and cannot be split"
+		d.UsefulWhy = "a part of " + where + " has " + strconv.Itoa(use.Percent) + " % of the work, and cannot be split"
 	}
 	d.Useful = use.Members + others
 	if use.Parts != nil {

@@ -271,6 +271,7 @@ type Status struct {
 	Reason  string // see [handover.Machine.Reason]; only the leader has it
 	Exposed bool   // see [handover.Machine.Exposed]; likewise
 	Hidden  string // see [handover.View.Hidden]; likewise
+	Bound   string // see [handover.Group.Bound]; likewise
 }
 
 // StuckReturn describes a return that has kept the members without partitions for a minute or more, or for which a hidden topic waits;
@@ -291,7 +292,7 @@ func (d *Driver) Status(group string) Status {
 	if state.overdue() && !state.exposed {
 		state.reason, state.exposed = overdueReason, true
 	}
-	return Status{d.loop.Home(group), state.explained(), state.exposed, state.hidden}
+	return Status{d.loop.Home(group), state.explained(), state.exposed, state.hidden, state.bound}
 }
 
 func (d *Driver) published(group string) published {

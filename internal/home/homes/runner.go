@@ -52,6 +52,7 @@ type published struct {
 	holdsOff  bool   // see [handover.Machine.HoldsOff]
 	mayReturn bool   // see [handover.Machine.MayReturn]
 	hidden    string // see [handover.View.Hidden]
+	bound     string // see [handover.Group.Bound]
 	closed    bool   // the daemon's group may refuse commits
 	copied    uint64 // the last epoch in which the daemon's offsets were fit to be written
 
@@ -170,7 +171,7 @@ func (r *runner) publish(view *handover.View, op handover.Op) {
 	r.state.reason = r.machine.Reason()
 	r.state.unguarded = r.machine.StartsUnguarded()
 	r.state.closed = view.Record.Phase == home.Returning || r.state.closed && op == handover.Open
-	r.state.mayReturn, r.state.hidden = r.machine.MayReturn(), view.Hidden
+	r.state.mayReturn, r.state.hidden, r.state.bound = r.machine.MayReturn(), view.Hidden, view.Own.Bound
 	r.publishGuard(view, op)
 	if r.changed != nil {
 		close(r.changed)

@@ -167,6 +167,9 @@ func (svc *Service) Describe(group string, onKafka bool) httpapi.GroupHome {
 	if status.Phase != home.None && status.Phase != home.OnKafka {
 		h.Phase = status.Phase.String()
 	}
+	if status.Phase == home.Guarded {
+		h.NeedsStop = status.Bound
+	}
 	mirror := svc.mirror
 	failure := mirror.Failure(group)
 	switch waits := mirror.WaitsFor(group); {

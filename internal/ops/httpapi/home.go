@@ -6,6 +6,8 @@ type GroupHome struct {
 	// Phase is taking-over, guarded, returning, unguarded, or one of the constants; absent: the group just runs at its home.
 	Phase  string `json:"phase,omitempty"`
 	Reason string `json:"home_reason,omitempty"` // for people
+	// NeedsStop says, for people, why a guarded group returns to Kafka only once its members on the daemon have stopped.
+	NeedsStop string `json:"needs_stop,omitempty"`
 }
 
 // The homes.

@@ -36,7 +36,7 @@ func TestCommitsOfUnprovedGroupsReachKafka(t *testing.T) {
 		})
 		out, err := b.Cmd("groups", "describe", name).CombinedOutput()
 		require.NoError(t, err, "%s", out)
-		require.Contains(t, string(out), "home: kafka (the daemon's user lacks READ on the ")
+		require.Contains(t, string(out), "on Kafka: the daemon's user lacks READ on the ")
 	}
 
 	for name, of := range map[string]string{"assigns": orders, "hidden": payments} {

@@ -106,7 +106,7 @@ func (d *deployment) logged(text string) int {
 func (d *deployment) awaitDescription(text string) {
 	d.T.Helper()
 	d.await("groups describe says: "+text, func(a *lab.Attempt) {
-		out, _ := d.Cmd("groups", "describe", d.group).CombinedOutput()
+		out, _ := d.Cmd("groups", "describe", d.group, "--verbose").CombinedOutput()
 		require.Contains(a, string(out), text)
 	})
 }

@@ -28,7 +28,7 @@ func (d *deployment) announced() int {
 	require.NoError(d.T, err, string(out))
 	m := announcedRepeats.FindSubmatch(out)
 	if m == nil {
-		require.Contains(d.T, string(out), "\nrollback: no committed record would repeat now")
+		require.Regexp(d.T, `(?m)^rollback: safe.*; no committed record would repeat now`, string(out))
 		return 0
 	}
 	n, err := strconv.Atoi(string(m[1]))

@@ -130,7 +130,7 @@ func (d *deployment) report() {
 	d.T.Logf("%s | %d records, %d not handled, %d out of order | repeats: %s | %s",
 		d.group, v.Records, len(v.Lost), len(v.Violations), v.Causes(), strings.Join(d.figures, ", "))
 	if d.T.Failed() {
-		d.run("groups", "describe", d.group)
+		d.run("groups", "describe", d.group, "--verbose")
 	}
 	d.WriteTimeline(*traceDir, d.group, d.Events())
 }
