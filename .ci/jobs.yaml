@@ -213,7 +213,7 @@ targets:
   # Real clients on a real Kafka.
   - name: interop-differential ## part: the same raw requests get the same responses from Kafka and from the daemon
     tools: &kafka [java, javac, mvn]
-    docs: &differences docs/reference/divergences.md
+    docs: &differences test/interop/differential/divergences.md
     dir: test/interop
     run: go run ./differential/cmd/differential --target daemon
     jobs: [{name: quick-differential, tier: gate}]
@@ -345,7 +345,7 @@ targets:
     jobs: [{tier: full, shards: 6}]
   - name: interop-streams-apps ## part: six Kafka Streams applications with the shapes of real ones, one that v0.4.0 has scaled, and single operators are scaled beside plain Kafka (ROWS: go test's -run; DAEMON: another binary)
     tools: *kafka
-    docs: docs/guides/streams-scale.md
+    docs: docs/guides/streams.md
     dir: test/interop
     run: suite -parallel 4 -timeout 1h ./topologies -daemon "$DAEMON" -skip 'Seeds|TestForeignKeyJoins|TestSpring|TestApache' -run "$ROWS"
     jobs: [{tier: full}]
@@ -501,7 +501,7 @@ targets:
       go test -vet=off -count=1 -short ./install
     jobs: [{tier: full}]
   - name: chart-check ## release: the Helm chart in a real Kubernetes control plane; the dashboard and the alerts in a real Prometheus
-    docs: docs/guides/deployment.md
+    docs: docs/guides/install.md
     dir: test/interop/deploy
     run: ./with-tools chart go test -vet=off -count=1 -v ./chart
     jobs: [{tier: full}]

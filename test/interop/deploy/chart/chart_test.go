@@ -187,7 +187,7 @@ func (k controlPlane) run(t *testing.T, pods []pod, wantStatus string) (bootstra
 			daemons[i].Await(t, func() error { return kubelet.call("", nil, nil) })
 		}
 	}
-	// What docs/guides/deployment.md#kubernetes runs through kubectl exec.
+	// What docs/guides/install.md#kubernetes runs through kubectl exec.
 	for _, command := range [][]string{{binary, "status"}, {binary, "cluster", "members", "--node", shell.Loopback(ports[0])}} {
 		daemons[0].Await(t, func() error {
 			_, err := shells[0].Try(command...)

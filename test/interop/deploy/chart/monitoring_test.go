@@ -25,7 +25,7 @@ func TestPromtool(t *testing.T) {
 	require.Contains(t, sh.Run(t, "promtool", "check", "config", deployDir+"prometheus.yml"), "rules found")
 	sh.Run(t, "promtool", "test", "rules", "testdata/alerts_test.yml")
 
-	manual := regexp.MustCompile("(?s)```yaml\n(scrape_configs:.*?)```").FindStringSubmatch(shell.Read(t, deployDir, "../docs/guides/deployment.md"))[1]
+	manual := regexp.MustCompile("(?s)```yaml\n(scrape_configs:.*?)```").FindStringSubmatch(shell.Read(t, deployDir, "../docs/guides/install.md"))[1]
 	manual = strings.Replace(manual, "/etc/prometheus/coordinatord/token", shell.Write(t, t.TempDir(), "token", "secret"), 1)
 	sh.Run(t, "promtool", "check", "config", shell.Write(t, t.TempDir(), "prometheus.yml", manual))
 }
