@@ -1,6 +1,6 @@
 package memory
 
-// The terms of the formula in docs/guides/memory.md, in bytes. The rows "memory" of the benchmark check it.
+// The terms of the formula in docs/guides/cluster.md#memory, in bytes. The rows "memory" of the benchmark check it.
 const (
 	baseBytes       = 96 << 20
 	connectionBytes = 128 << 10

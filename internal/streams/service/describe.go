@@ -24,7 +24,8 @@ func (svc *Service) Describe(group string) *httpapi.Scaling {
 		return &httpapi.Scaling{
 			Phase: "lost", Factor: factor, Target: factor, Paused: true, Stopped: true,
 			Note: fmt.Sprintf("Kafka Streams gets no tasks, because the topic %s shows a scaling that the daemons lack: restore a newer backup, "+
-				"or reset the application and run coordinatord streams forget %s (docs/guides/recovery.md)", fence.Witness(group, factor), group),
+				"or reset the application and run coordinatord streams forget %s "+
+				"(docs/guides/cluster.md#scaled-applications-after-a-restore)", fence.Witness(group, factor), group),
 		}
 	}
 	app := known.Apps.Named(group)

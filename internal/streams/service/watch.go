@@ -44,11 +44,11 @@ func (svc *Service) WatchWitnesses(ctx context.Context) {
 			switch {
 			case svc.node.Loop().Stores(w.Name):
 				svc.cfg.Logger.Error("the daemons have lost the scaling of an application, as after a restore of an older backup; it is stopped, "+
-					"because its state does not fit its tasks and offsets: see docs/guides/recovery.md", fields...)
+					"because its state does not fit its tasks and offsets: see docs/guides/cluster.md#scaled-applications-after-a-restore", fields...)
 			case !mentioned[w.Name]:
 				mentioned[w.Name] = true
 				svc.cfg.Logger.Warn("another installation has scaled an application, or these daemons have lost the scaling of an application with its group; "+
-					"it gets no tasks here: see docs/guides/recovery.md", fields...)
+					"it gets no tasks here: see docs/guides/cluster.md#scaled-applications-after-a-restore", fields...)
 			}
 		}
 	}

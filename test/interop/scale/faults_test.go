@@ -306,7 +306,7 @@ func restoredBackup(t *testing.T, c client) {
 	a.rebuilds()
 }
 
-// rebuilds takes the steps of docs/guides/recovery.md, after which the application processes its input from the beginning.
+// rebuilds takes the steps of docs/guides/cluster.md#scaled-applications-after-a-restore, after which the application processes its input from the beginning.
 func (a *application) rebuilds() {
 	t := a.T
 	for _, i := range a.instances {
