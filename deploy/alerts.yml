@@ -1,4 +1,4 @@
-# Alarms worth having. Each says what clients notice, and docs/reference/alerts.md says what to do.
+# Alarms worth having. Each says what clients notice, and docs/guides/troubleshooting.md#alerts says what to do.
 groups:
   - name: coordinatord
     rules:

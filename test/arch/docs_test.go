@@ -20,12 +20,15 @@ var (
 	markdownLink = regexp.MustCompile(`\]\(([^)\s]+)[^)]*\)`)
 	headingLine  = regexp.MustCompile(`(?m)^#{1,6} +(.+?) *$`)
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
-	// docsPath matches a path into the manual, but not the tail of a URL or of another path.
-	docsPath = regexp.MustCompile(`(?:^|[^\w/.-])(?:\.\.?/)*(docs/[\w./-]*\w(?:#[\w-]+)?)`)
+	// docsPath matches a path into the manual or to a page beside the code, but not the tail of a URL or of another path.
+	docsPath = regexp.MustCompile(`(?:^|[^\w/.-])(?:\.\.?/)*((?:docs/[\w./-]*\w|(?:examples|test|wire)/[\w./-]*\.md)(?:#[\w-]+)?)`)
 )
 
 // sourceExtensions selects the files that may name a page. The empty extension covers Makefile, Dockerfile and scripts.
-var sourceExtensions = []string{"", ".go", ".java", ".js", ".md", ".mjs", ".py", ".service", ".sh", ".txt", ".yaml", ".yml"}
+// Messages to users are also in the chart's templates, the dashboard and the web page.
+var sourceExtensions = []string{
+	"", ".cfg", ".go", ".html", ".java", ".js", ".json", ".md", ".mjs", ".py", ".service", ".sh", ".tpl", ".ts", ".txt", ".yaml", ".yml",
+}
 
 // foreignDirs hold build output and installed packages.
 var foreignDirs = []string{".cache", ".coordinatord", ".git", ".venv", "__pycache__", "bin", "node_modules", "target", "vendor"}
@@ -47,10 +50,30 @@ func TestReadmeLinksEveryPage(t *testing.T) {
 
 // Neither the client nor the monitor reports an error, so the manual is the only place to learn the cause.
 func TestSilentFailuresAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guides/failures.md")
+	page, err := os.ReadFile("../../docs/guides/troubleshooting.md")
 	require.NoError(t, err)
 	require.Contains(t, string(page), "`group.protocol=consumer`")
 	require.Contains(t, string(page), "`__consumer_offsets`")
+}
+
+// The rules refer to one page for all remedies, so an alert without a row there is a link that leads nowhere.
+func TestAlertsAreDocumented(t *testing.T) {
+	rules, err := os.ReadFile("../../deploy/alerts.yml")
+	require.NoError(t, err)
+	page, err := os.ReadFile("../../docs/guides/troubleshooting.md")
+	require.NoError(t, err)
+	var want, got []string
+	for _, m := range regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
+		if m[2] == "critical" {
+			m[1] = "**" + m[1] + "**"
+		}
+		want = append(want, m[1])
+	}
+	for _, m := range regexp.MustCompile(`(?m)^\| (\**Coordinatord\S+) \|`).FindAllStringSubmatch(string(page), -1) {
+		got = append(got, m[1])
+	}
+	require.NotEmpty(t, want)
+	require.ElementsMatch(t, want, got)
 }
 
 func TestBrokenReferencesAreSeen(t *testing.T) {
@@ -60,6 +83,7 @@ func TestBrokenReferencesAreSeen(t *testing.T) {
 			"[ok](#1-the---x-flag) [ok](a.md#twice-1) [ok](../main.go) [ok](https://example.com/" + dir + "no.md)\n" +
 			"[bad](#comment) [bad](b.md) [bad](../../outside.md)\n")},
 		"main.go":           {Data: []byte("// " + dir + "a.md#twice, " + dir + "a.md#thrice and ../" + dir + "c.md.")},
+		"message.tpl":       {Data: []byte(`{{ fail "see ` + dir + `a.md#once, or wire` + `/NO.md" }}`)},
 		"node_modules/x.md": {Data: []byte("[foreign](no.md)")},
 	}
 	require.Equal(t, []string{
@@ -68,6 +92,8 @@ func TestBrokenReferencesAreSeen(t *testing.T) {
 		dir + "a.md: ../outside.md",
 		"main.go: " + dir + "a.md#thrice",
 		"main.go: " + dir + "c.md",
+		"message.tpl: " + dir + "a.md#once",
+		"message.tpl: wire" + "/NO.md",
 	}, brokenReferences(t, tree))
 }
 
@@ -115,7 +141,7 @@ func docsPaths(text string) (targets []string) {
 		return nil
 	}
 	for line := range strings.Lines(text) {
-		if !strings.Contains(line, "docs/") { // far cheaper than the expression
+		if !strings.Contains(line, "docs/") && !strings.Contains(line, ".md") { // far cheaper than the expression
 			continue
 		}
 		for _, m := range docsPath.FindAllStringSubmatch(line, -1) {
