@@ -10,7 +10,7 @@ import (
 )
 
 func TestTheProtocolPageListsTheOfferedVersions(t *testing.T) {
-	page, err := os.ReadFile("../docs/reference/protocol.md")
+	page, err := os.ReadFile("krframe/PROTOCOL.md")
 	require.NoError(t, err)
 	offered := map[kmsg.Key]Range{kmsg.ApiVersions: {Max: APIVersionsMax}}
 	for _, r := range OwnKeys() {

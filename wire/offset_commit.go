@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// OffsetCommit is an OffsetCommit request with frames of key ranges in its partitions (docs/reference/protocol.md). kmsg would keep them
+// OffsetCommit is an OffsetCommit request with frames of key ranges in its partitions (wire/krframe/PROTOCOL.md). kmsg would keep them
 // in a map for each partition, which costs more than the rest of the commit's processing.
 type OffsetCommit struct {
 	kmsg.OffsetCommitRequest

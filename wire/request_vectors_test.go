@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// Each whole request in testdata/krframe is what franz-go writes, and has its key-range frame where docs/reference/protocol.md says.
+// Each whole request in testdata/krframe is what franz-go writes, and has its key-range frame where wire/krframe/PROTOCOL.md says.
 func TestRequestVectors(t *testing.T) {
 	text, err := os.ReadFile("../testdata/krframe/requests.json")
 	require.NoError(t, err)

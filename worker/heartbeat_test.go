@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// docs/reference/protocol.md, 6.2.
+// wire/krframe/PROTOCOL.md, 6.2.
 func TestAHeartbeatThatAJoinOvertookIsIgnored(t *testing.T) {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)

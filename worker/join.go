@@ -101,7 +101,7 @@ func (s *session) sync(ctx context.Context, memberID string, generation int32) e
 
 // withReason adds the daemon's explanation of a refusal, if it gives one.
 func withReason(code error, tags *kmsg.Tags) error {
-	const reasonTag = 10002 // see docs/reference/protocol.md
+	const reasonTag = 10002 // see wire/krframe/PROTOCOL.md
 	tags.Each(func(tag uint32, reason []byte) {
 		if tag == reasonTag {
 			code = fmt.Errorf("%s: %w", reason, code)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A range member: a consumer that shares the partitions of a topic with others by key ranges, as docs/reference/protocol.md describes it.
+"""A range member: a consumer that shares the partitions of a topic with others by key ranges, as wire/krframe/PROTOCOL.md describes it.
 
 It prints one line for each record: topic partition offset key worker lease start end. The key is percent-encoded, * is a
 null key and '' an empty one; start and end are nanoseconds of the monotonic clock.

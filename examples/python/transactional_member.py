@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A range member that commits its output and its progress in one transaction, as section 6.9 of docs/reference/protocol.md describes it.
+"""A range member that commits its output and its progress in one transaction, as section 6.9 of wire/krframe/PROTOCOL.md describes it.
 
 For each input record it writes one record to the topic --output, with the same key and the value partition@offset.
 """

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// featureKeyRange offers the protocol of key ranges; docs/reference/protocol.md.
+	// featureKeyRange offers the protocol of key ranges; wire/krframe/PROTOCOL.md.
 	featureKeyRange = "keyrange.version"
 
 	featureTransaction = "transaction.version"

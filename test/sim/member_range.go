@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// rangeMember is a client that shares partitions, as docs/reference/protocol.md asks it to.
+// rangeMember is a client that shares partitions, as wire/krframe/PROTOCOL.md asks it to.
 type rangeMember struct {
 	*process
 	workers  []keyrange.DeclaredWorker

@@ -1,5 +1,5 @@
 // Package krframe is the byte form of the extension of the Kafka protocol by which range members and the coordinator speak
-// about key ranges (docs/reference/protocol.md). One binary frame travels in four places: as the UserData of a consumer protocol
+// about key ranges (PROTOCOL.md). One binary frame travels in four places: as the UserData of a consumer protocol
 // subscription (JoinGroup) and assignment (SyncGroup), as tagged field [Tag] of a partition in OffsetCommit and
 // OffsetFetch, and, for clients that cannot set tagged fields, as the metadata string of a commit after the prefix
 // [MetadataPrefix]. The same text form carries a [Filter] in the rack field of Fetch.

@@ -13,9 +13,9 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// TestDocumentedExamples: the bytes, the text and the slots in docs/reference/protocol.md are what this code makes of them.
+// TestDocumentedExamples: the bytes, the text and the slots in PROTOCOL.md are what this code makes of them.
 func TestDocumentedExamples(t *testing.T) {
-	raw, err := os.ReadFile("../../docs/reference/protocol.md")
+	raw, err := os.ReadFile("PROTOCOL.md")
 	require.NoError(t, err)
 	doc := string(raw)
 

@@ -34,7 +34,7 @@ const (
 	deniedLogPause = 5 * time.Minute
 )
 
-// rackFilter is the filter in the rack field of a connection's Fetch requests (docs/reference/protocol.md).
+// rackFilter is the filter in the rack field of a connection's Fetch requests (wire/krframe/PROTOCOL.md).
 type rackFilter struct {
 	*krframe.Filter // nil: text is malformed
 	text            string

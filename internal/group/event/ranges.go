@@ -28,7 +28,7 @@ type HeldRange struct {
 	Lease     keyrange.Lease
 }
 
-// RangeSubscription is the frame in the JoinGroup of a range member (docs/reference/protocol.md, Subscription).
+// RangeSubscription is the frame in the JoinGroup of a range member (wire/krframe/PROTOCOL.md, Subscription).
 type RangeSubscription struct {
 	Applied  keyrange.Lease // the epoch of the last assignment that it has applied; 0: none
 	Reset    keyrange.Reset // the start of a partition without a committed offset, as auto.offset.reset

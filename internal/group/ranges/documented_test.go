@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// docs/reference/protocol.md, 6.4.
+// wire/krframe/PROTOCOL.md, 6.4.
 func TestCoarseCommitOfNothingButLaterGrantsIsRefused(t *testing.T) {
 	w, a, _ := pair(t, rangeConfig())
 	e := a.commitOf(0)
@@ -21,7 +21,7 @@ func TestCoarseCommitOfNothingButLaterGrantsIsRefused(t *testing.T) {
 	require.Zero(t, high.Offset)
 }
 
-// docs/reference/protocol.md, 6.7.
+// wire/krframe/PROTOCOL.md, 6.7.
 func TestJoiningAgainWithNothingHeld(t *testing.T) {
 	for _, forgetsEpoch := range []bool{false, true} {
 		w := newRangeWorld(t, rangeConfig(), 1)
