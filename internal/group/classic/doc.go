@@ -5,7 +5,7 @@
 // such a record is in flight, joins, leaves and deadlines wait; heartbeats and commits do not.
 //
 // Behaviour follows Apache Kafka 4.x. One deviation, on purpose: a generation is committed before JoinGroup is answered, so that
-// a generation number is never handed out twice (docs/reference/divergences.md).
+// a generation number is never handed out twice (test/interop/differential/divergences.md).
 //
 // To read the package: group.go, join.go, rebalance.go, sync.go, then outcome.go (the handling of committed and failed records). The
 // scripts in ../testdata are the protocol by example. Package group is the only caller.

@@ -151,7 +151,7 @@ type TopicSeen struct {
 }
 
 // TopicGone reports that the topic with this id was deleted: its offsets are dropped in all groups. That cannot be undone, so the caller
-// must have confirmed the deletion (docs/reference/divergences.md). It is ignored while a member may still read lanes of the topic, so the
+// must have confirmed the deletion (test/interop/differential/divergences.md). It is ignored while a member may still read lanes of the topic, so the
 // caller repeats it while the image has that id.
 type TopicGone struct {
 	Name string

@@ -28,7 +28,7 @@ type ConsumerConfig struct {
 	StaticRejoin       bool            // static.rejoin.enable: a static member may join again under its own member id
 }
 
-// A member learns of a rebalance by its next heartbeat, so both intervals are shorter than Kafka's (docs/reference/divergences.md).
+// A member learns of a rebalance by its next heartbeat, so both intervals are shorter than Kafka's (test/interop/differential/divergences.md).
 func defaultConsumerConfig() ConsumerConfig {
 	return ConsumerConfig{
 		SessionTimeout:     45 * time.Second,

@@ -6,7 +6,7 @@ import (
 )
 
 // compare fills in the differences between the two recordings of a result. known holds the ids that
-// docs/reference/divergences.md defines.
+// divergences.md defines.
 func compare(r *Result, known map[string]bool) {
 	add := func(st Step, a, b, why string) {
 		r.Differences = append(r.Differences, Difference{Step: st.Label, Request: st.Request, A: a, B: b, Why: why})
@@ -23,7 +23,7 @@ func compare(r *Result, known map[string]bool) {
 		a, b := r.A[i], r.B[i]
 		if a.Divergence != "" {
 			if !known[a.Divergence] {
-				add(a, a.outcome(), b.outcome(), a.Divergence+" is not in docs/reference/divergences.md")
+				add(a, a.outcome(), b.outcome(), a.Divergence+" is not in divergences.md")
 			} else if a.outcome() != a.Want || b.outcome() != b.Want {
 				add(a, a.outcome(), b.outcome(), fmt.Sprintf("%s says %q and %q", a.Divergence, a.Want, b.Want))
 			}

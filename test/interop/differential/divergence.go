@@ -9,16 +9,16 @@ import (
 	"github.com/coordinatord/coordinatord/test/realkafka"
 )
 
-// divergenceHeading is how docs/reference/divergences.md introduces an entry: "### D1: title".
+// divergenceHeading is how divergences.md introduces an entry: "### D1: title".
 var divergenceHeading = regexp.MustCompile(`(?m)^#+ (D[0-9]+): `)
 
-// readDivergences returns the ids that docs/reference/divergences.md defines.
+// readDivergences returns the ids that divergences.md defines.
 func readDivergences() (map[string]bool, error) {
 	root, err := realkafka.RepoDir()
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(filepath.Join(root, "docs", "reference", "divergences.md"))
+	text, err := os.ReadFile(filepath.Join(root, "test", "interop", "differential", "divergences.md"))
 	if err != nil {
 		return nil, fmt.Errorf("divergences: %w", err)
 	}
@@ -26,7 +26,7 @@ func readDivergences() (map[string]bool, error) {
 	for _, m := range divergenceHeading.FindAllSubmatch(text, -1) {
 		id := string(m[1])
 		if ids[id] {
-			return nil, fmt.Errorf("docs/reference/divergences.md defines %s twice", id)
+			return nil, fmt.Errorf("divergences.md defines %s twice", id)
 		}
 		ids[id] = true
 	}

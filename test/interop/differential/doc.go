@@ -9,7 +9,7 @@
 // advertised. Of a member's tasks in a streams group the number is compared, and no task may have two owners. Nothing else is
 // smoothed over.
 //
-// A step may cite an entry of docs/reference/divergences.md; both sides must then be exactly as that entry says. Where the
+// A step may cite an entry of divergences.md; both sides must then be exactly as that entry says. Where the
 // script states what the sequence expects, Kafka itself is held to it, so that a sequence that no longer exercises its
 // rule fails too. Every sequence names the rules of rules.go that it covers; the table of all rules shows a case or a
 // reason for each API and version.

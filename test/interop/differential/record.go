@@ -131,7 +131,7 @@ func (c *Call) Between(start time.Time, lo, hi time.Duration) kmsg.Response {
 	return resp
 }
 
-// Diverges records a step at which the daemon differs on purpose. id is an entry of docs/reference/divergences.md; kafka and
+// Diverges records a step at which the daemon differs on purpose. id is an entry of divergences.md; kafka and
 // ours are what that entry says of each side: "none" (no answer within d), "closed" or the error code, e.g. "16".
 func (c *Call) Diverges(id, kafka, ours string, d time.Duration) kmsg.Response {
 	step := c.step()

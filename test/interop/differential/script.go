@@ -33,7 +33,7 @@ type Step struct {
 	// Mismatch is not empty when the answer is not what the sequence expects; on Kafka it means that the sequence does
 	// not exercise its rule or that its expectation is wrong.
 	Mismatch string
-	// Divergence names an entry of docs/reference/divergences.md; Want is what that entry says for this kind of target.
+	// Divergence names an entry of divergences.md; Want is what that entry says for this kind of target.
 	Divergence, Want string
 }
 

@@ -44,7 +44,7 @@ func (p Pair) rows() (out []row) {
 //	DIFF    wrong through the daemon, right on Kafka
 //	FAIL    wrong through the daemon, no control was run
 //	CONTROL wrong on Kafka: the suite or the client is at fault
-//	known   DIFF, explained by docs/reference/divergences.md
+//	known   DIFF, explained by test/interop/differential/divergences.md
 //	-       not reached
 func Matrix(w io.Writer, pairs []Pair, explained map[string]bool) (int, error) {
 	bad := 0

@@ -67,7 +67,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "interop:", err)
 		os.Exit(2)
 	case bad > 0:
-		fmt.Fprintf(os.Stdout, "%d differences that docs/reference/divergences.md does not explain\n", bad)
+		fmt.Fprintf(os.Stdout, "%d differences that test/interop/differential/divergences.md does not explain\n", bad)
 		os.Exit(1)
 	}
 	fmt.Fprintln(os.Stdout, "no unexplained difference")
@@ -135,7 +135,7 @@ func run(ctx context.Context, o options) (bad int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	explained, err := suite.Explained(filepath.Join(root, "docs", "reference", "divergences.md"))
+	explained, err := suite.Explained(filepath.Join(root, "test", "interop", "differential", "divergences.md"))
 	if err != nil {
 		return 0, err
 	}
