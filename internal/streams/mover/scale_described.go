@@ -61,7 +61,7 @@ func (s *Scaling) awaitDescription(ctx context.Context) error {
 }
 
 const howToDescribe = "Save the JMX attribute topology-description of a running instance, or the output of Topology.describe(), " +
-	"and add --topology FILE (docs/guides/streams-scale.md)"
+	"and add --topology FILE (docs/guides/streams.md#save-the-topology)"
 
 func (s *Scaling) useDescription() error {
 	file, sent := s.withKafkasNames(s.request.Description), s.withKafkasNames(s.sent)

@@ -135,7 +135,7 @@ func (a *App) WaitsFor(waiting Traits) string {
 		return ""
 	}
 	return fmt.Sprintf("this release adds %s, which can give other results than on Kafka now that the application is scaled; "+
-		"roll it back, or check it with %s (docs/guides/streams-scale.md)", waiting, a.CheckCommand())
+		"roll it back, or check it with %s (docs/guides/streams.md#check-a-release)", waiting, a.CheckCommand())
 }
 
 // UncheckedNote says what runs unchecked, and what helps; "" if nothing does.

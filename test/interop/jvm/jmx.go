@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// SaveTopology gets the description of an instance's topology by the steps of docs/guides/streams-scale.md, and returns its file.
+// SaveTopology gets the description of an instance's topology by the steps of docs/guides/streams.md, and returns its file.
 // The connector that it starts takes only local connections.
 func (i Instance) SaveTopology() string {
 	i.t.Helper()

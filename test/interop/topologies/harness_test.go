@@ -63,7 +63,7 @@ func TestFortySeedsHaveEachShapeWithEachUndo(t *testing.T) {
 }
 
 func TestTheGuideListsEachReason(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/guides/streams-scale.md")
+	guide, err := os.ReadFile("../../../docs/guides/streams.md")
 	require.NoError(t, err)
 	for _, r := range reasons {
 		if !strings.Contains(string(guide), r.guide) {
