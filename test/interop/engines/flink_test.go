@@ -143,7 +143,7 @@ func flinkExactlyOnce(r *row) {
 	r.judge(exactlyOnce, factor)
 }
 
-// A job goes from the topic to a view with its keyed state, as docs/guides/integrations.md says.
+// A job goes from the topic to a view with its keyed state, as docs/reference/clients.md#flink says.
 func flinkMove(r *row) {
 	r.onTopic()
 	r.write(20)

@@ -111,7 +111,7 @@ func sparkExactlyOnce(r *row) {
 	r.judge(exactlyOnce, factor)
 }
 
-// A query goes from the topic to a view with a new checkpoint, as docs/guides/integrations.md says.
+// A query goes from the topic to a view with a new checkpoint, as docs/reference/clients.md#spark says.
 func sparkMove(r *row) {
 	r.onTopic()
 	r.write(20)
