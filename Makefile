@@ -85,10 +85,13 @@ long-tests-race long-tests-plain: long-tests-%:
 
 # make test runs these too. The flags are the same, so that nothing is compiled twice.
 DOCS_TESTS = ^Test(Reference|Docs|LinksAndDocs|Readme|TheProtocolPage|.*Documented)
-WITH_DOCS_TESTS = ./cmd/coordinatord ./internal/daemon/setting ./test/arch ./test/e2e ./wire ./wire/krframe ./worker
+WITH_DOCS_TESTS = ./cmd/coordinatord ./test/arch ./test/e2e ./wire ./wire/krframe ./worker
 docs-check: ## everyday: the tests that compare the docs with the code, and follow their links
 	@$(TEST) -run '$(DOCS_TESTS)' $(call plain,$(WITH_DOCS_TESTS))
 	@$(TEST) -run '$(DOCS_TESTS)' $(call race,$(WITH_DOCS_TESTS))
+
+docs: ## everyday: generate the pages of settings, commands and metrics from the code
+	@$(TEST) -run '^TestReference' ./cmd/coordinatord ./test/e2e -update
 
 clean: ## everyday: remove what was built and installed
 	rm -rf bin dist .cache bench.txt bench-go.txt

@@ -1,57 +1,63 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/daemon/setting"
+	"github.com/coordinatord/coordinatord/test/golden"
 )
 
-// The reference names every setting with its default, except those for tuning or without effect, and no others.
+// The page has the flags of serve, in the sections of its help.
 func TestReferenceOfSettings(t *testing.T) {
 	t.Parallel()
-	settingsPage, err := os.ReadFile("../../docs/reference/settings.md")
+	serve, _, err := new(app).rootCommand().Find([]string{"serve"})
 	require.NoError(t, err)
-
-	rows := make(map[string]string) // flag → default
-	for _, m := range regexp.MustCompile("(?m)^\\| `--([a-z.-]+)` \\| ([^|]*?) ?\\|").FindAllStringSubmatch(string(settingsPage), -1) {
-		rows[m[1]] = m[2]
-	}
-	a := &app{}
-	flags := make(map[string]*pflag.Flag)
-	for _, cmd := range a.rootCommand().Commands() {
-		if cmd.Annotations[runsDaemon] != "" {
-			cmd.Flags().VisitAll(func(f *pflag.Flag) { flags[f.Name] = f })
+	sections := slices.Concat([]flagSection{{title: "General"}}, daemonSections)
+	rows := make([]string, len(sections))
+	serve.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
 		}
-	}
-	for _, name := range setting.Tuning {
-		delete(flags, name)
-	}
-	delete(flags, logStoreFlag)
-	for name, f := range flags {
-		if name == "output" || name == "timeout" { // of check, as of the operator's commands
-			continue
+		name := "--" + f.Name
+		if f.DefValue != "" && !strings.Contains(f.Usage, "(default ") {
+			name += "=" + f.DefValue
 		}
-		row, ok := rows[name]
-		require.True(t, ok, "--%s has no row", name)
-		if strings.Contains(f.Usage, "(default ") {
-			require.Contains(t, f.Usage, "(default "+row, "--%s", name)
-		} else if f.DefValue != "" && name != "data-dir" { // dev has another
-			require.Contains(t, []string{f.DefValue, "`" + f.DefValue + "`"}, row, "--%s", name)
-		}
+		_, usage := pflag.UnquoteUsage(f)
+		i := 1 + slices.IndexFunc(daemonSections, func(s flagSection) bool { return s.names.MatchString(f.Name) })
+		rows[i] += fmt.Sprintf("| `%s` | %s |\n", name, golden.Markdown(usage))
+	})
+	var page strings.Builder
+	for i, s := range sections {
+		fmt.Fprintf(&page, "\n## %s flags\n\n| flag and default | meaning |\n|---|---|\n%s", s.title, rows[i])
 	}
-	for name := range rows {
-		require.Contains(t, flags, name, "a row for a flag that is not there")
-	}
+	golden.Page(t, "../../docs/reference/settings.md", page.String())
 }
 
-// Only the upgrade guide may name a setting for tuning.
+func TestReferenceOfCommands(t *testing.T) {
+	t.Parallel()
+	page := "\n| command | purpose |\n|---|---|\n"
+	var list func(parent *cobra.Command)
+	list = func(parent *cobra.Command) {
+		for _, cmd := range parent.Commands() {
+			if cmd.IsAvailableCommand() && !cmd.HasSubCommands() {
+				page += fmt.Sprintf("| `%s` | %s |\n", strings.TrimPrefix(cmd.CommandPath(), "coordinatord "), golden.Markdown(cmd.Short))
+			}
+			list(cmd)
+		}
+	}
+	list(new(app).rootCommand())
+	golden.Page(t, "../../docs/reference/commands.md", page)
+}
+
 func TestDocsAndHelpLeaveOutTuning(t *testing.T) {
 	t.Parallel()
 	texts := make(map[string]string)
@@ -65,7 +71,6 @@ func TestDocsAndHelpLeaveOutTuning(t *testing.T) {
 			texts[filepath.Join(dir, filepath.Base(page))] = string(text)
 		}
 	}
-	delete(texts, "guides/upgrade.md")
 	for _, cmd := range (&app{}).rootCommand().Commands() {
 		texts["help of "+cmd.Name()] = cmd.UsageString()
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { texts["man page of "+cmd.Name()] += manOption(f) })

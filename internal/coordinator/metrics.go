@@ -101,11 +101,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			workers:      gauge("shared_workers", "Workers of shared groups; a plain member is one."),
 			partitions:   gauge("shared_partitions", "Partitions of shared groups that have a frontier."),
 			drains:       gauge("shared_drains", "Key ranges that are being revoked and that their workers have not released yet."),
-			drainAge:     gauge("shared_drain_age_seconds", "Age of the oldest drain."),
+			drainAge:     gauge("shared_drain_age_seconds", "Longest time for which a worker has kept a key range that it was asked to release."),
 			lowAge:       gauge("shared_low_watermark_age_seconds", "Longest time for which a low watermark has not moved while other keys of its partition advanced."),
 			mostSteps:    gauge("shared_frontier_steps", "Largest number of steps in a frontier."),
 			mostRanges:   gauge("shared_partition_ranges", "Largest number of key ranges in a partition."),
-			widestSpread: gauge("shared_spread", "Largest distance between the lowest and the highest offset of a frontier."),
+			widestSpread: gauge("shared_spread", "Largest distance between the lowest and the highest committed offset in a partition: at most so many records repeat if it is read whole."),
 		},
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "coordinatord_refused_ranges_total",

@@ -42,7 +42,7 @@ func openBudget(cfg *Config, reg prometheus.Registerer, log *zap.Logger) *memory
 	}
 	reg.MustRegister(
 		gauge("bytes", "Memory of the large requests and responses that are buffered now.", func() float64 { return float64(b.Stats().Held) }),
-		gauge("limit_bytes", "The budget for that memory.", func() float64 { return float64(b.Stats().Limit) }),
+		gauge("limit_bytes", "The budget for buffered requests and responses.", func() float64 { return float64(b.Stats().Limit) }),
 		gauge("waiting", "Responses that wait for the budget.", func() float64 { return float64(b.Stats().Waiting) }),
 		gauge("spill_bytes", "Bytes of requests and responses in temporary files.", func() float64 { return float64(b.Stats().Spilled) }),
 		counter("wait_seconds_total", "Sum of the waits for the budget.", func() float64 { return b.Stats().Waited.Seconds() }),

@@ -116,8 +116,8 @@ func newLogMetrics(reg prometheus.Registerer, shard string) *logMetrics {
 	seconds := prometheus.ExponentialBuckets(0.0001, 2, 16) // 0.1 ms to 3.3 s
 	m := &logMetrics{
 		batches:       counter("batches_total", "Batches handed to Raft."),
-		commands:      counter("commands_total", "Commands in these batches."),
-		bytes:         counter("bytes_total", "Bytes of these batches."),
+		commands:      counter("commands_total", "Commands in the batches handed to Raft."),
+		bytes:         counter("bytes_total", "Bytes of the batches handed to Raft."),
 		batchCommands: histogram("batch_commands", "Commands in one batch.", prometheus.ExponentialBuckets(1, 2, 14)),
 		synced:        histogram("append_seconds", "Duration of an append to the Raft log, including fsync.", seconds),
 		committed:     histogram("commit_seconds", "Time from handing a batch to Raft until it is applied.", seconds),

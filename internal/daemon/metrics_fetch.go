@@ -22,7 +22,7 @@ func registerFetches(reg prometheus.Registerer, s *gateway.Server) {
 			func() float64 { return float64(s.FetchStats().SessionsDenied) }),
 		counter("throttled_total", "Responses to fetches of views and filtered fetches that a quota has throttled.",
 			func() float64 { return float64(s.FetchStats().Throttled) }),
-		counter("throttle_seconds_total", "Sum of the throttle times of those responses.",
+		counter("throttle_seconds_total", "Time for which quotas have throttled fetches of views and filtered fetches.",
 			func() float64 { return s.FetchStats().ThrottleTime.Seconds() }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "coordinatord_fetch_sessions", Help: "Open fetch sessions of the daemon's own."},
 			func() float64 { return float64(s.FetchStats().Sessions) }),

@@ -5,11 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/test/golden"
 	"github.com/coordinatord/coordinatord/test/lab"
 )
 
@@ -28,10 +30,39 @@ func readManual(t *testing.T, pattern string) string {
 	return string(all)
 }
 
-// The reference names every metric and every path, and no others.
+// listMetrics returns a Markdown list of the daemon's own metrics in a scrape, each with its labels and its help.
+func listMetrics(scrape string) string {
+	list := "\n"
+	label := regexp.MustCompile(`[{,](\w+)="(?:[^"\\]|\\.)*"`)
+	for _, m := range regexp.MustCompile(`# HELP (coordinatord_\w+) (.*)\n# TYPE \w+ (\w+)\n((?:[^#].*\n)*)`).FindAllStringSubmatch(scrape, -1) {
+		name, help, kind, samples := m[1], m[2], m[3], m[4]
+		var labels []string
+		for _, l := range label.FindAllStringSubmatch(samples, -1) {
+			if l[1] != "le" && !slices.Contains(labels, l[1]) {
+				labels = append(labels, l[1])
+			}
+		}
+		// The page says once that the name tells a counter from a gauge, and names only the other types.
+		implied := "gauge"
+		if strings.HasSuffix(name, "_total") {
+			implied = "counter"
+		}
+		if len(labels) > 0 {
+			name += "{" + strings.Join(labels, ",") + "}"
+		}
+		list += "- `" + name + "`"
+		if kind != implied {
+			list += " (" + kind + ")"
+		}
+		list += ": " + golden.Markdown(help) + "\n"
+	}
+	return list
+}
+
+// The page of metrics is made from a scrape. No page names a metric that is not there, and the page of the HTTP API has every path.
 func TestReferencePages(t *testing.T) {
 	t.Parallel()
-	metricsPage, httpPage := readManual(t, "metrics.md"), readManual(t, "http.md")
+	httpPage := readManual(t, "http.md")
 	files := certificates(t) // some metrics are there with TLS only
 	d := startDev(t, "--topics", "t:1", noInitialDelay,
 		"--lag-interval", "100ms", "--tls-mode", "optional", "--tls-cert", lab.Flag(files, "--peer-tls-cert"), "--tls-key", lab.Flag(files, "--peer-tls-key"))
@@ -52,11 +83,7 @@ func TestReferencePages(t *testing.T) {
 		require.Contains(a, metrics, "coordinatord_group_lag_seconds")
 		require.Contains(a, metrics, "coordinatord_parked_retention_seconds")
 	})
-	for _, m := range regexp.MustCompile(`(?m)^# HELP (coordinatord_\w+)`).FindAllStringSubmatch(metrics, -1) {
-		if !strings.Contains(metricsPage, "`"+m[1]) {
-			t.Errorf("%s is not described", m[1])
-		}
-	}
+	golden.Page(t, "../../docs/reference/metrics.md", listMetrics(metrics))
 	for _, m := range regexp.MustCompile("`(coordinatord_\\w+?)[`{]").FindAllStringSubmatch(readManual(t, "*.md"), -1) {
 		if !strings.Contains(metrics, "# HELP "+m[1]+" ") {
 			t.Errorf("%s is not there", m[1])

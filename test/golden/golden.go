@@ -1,4 +1,4 @@
-// Package golden unpacks the archives of testdata.
+// Package golden unpacks the archives of testdata, and compares the generated pages of the manual with the code.
 package golden
 
 import (

@@ -91,7 +91,7 @@ func Group(g *group.Config) []Setting {
 		},
 		{
 			"group.keyrange.max.owners.per.partition", count(&g.MaxOwners, 1, krframe.MaxRanges),
-			"maximum workers per partition; each of their processes reads the whole partition",
+			"maximum workers per partition; a process without filtered fetch reads the whole partition",
 		},
 		{
 			"group.keyrange.isolation", either(&g.ReadCommitted, "read_uncommitted", "read_committed"),
@@ -119,7 +119,7 @@ func Group(g *group.Config) []Setting {
 		},
 		{
 			lanesShownTo, either(&g.Lanes.AllRequests, "consumers", "all"),
-			"which clients with a member's client id are shown its lanes: consumers, or all, producers included",
+			"which clients with a member's client id are shown its lanes: consumers, or all; with all, a member gets none while a producer of the topic has its id and host",
 		},
 	}, append(consumer(&g.Consumer), streams(&g.Streams)...)...)
 }
@@ -152,7 +152,7 @@ func consumer(c *group.ConsumerConfig) []Setting {
 		},
 		{
 			"group.consumer.static.rejoin.enable", either(&c.StaticRejoin, "false", "true"),
-			"whether a static member may join again under its own member id: true or false",
+			"true lets a static member whose join got no response join again under its member id, also in streams groups; false refuses it, as Kafka does",
 		},
 	}
 }

@@ -2,10 +2,7 @@ package setting
 
 import (
 	"maps"
-	"os"
-	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -21,25 +18,6 @@ func texts(g group.Config) map[string]string {
 		out[s.Key] = s.Value.String()
 	}
 	return out
-}
-
-func TestDocsHaveTheTable(t *testing.T) {
-	pages, err := filepath.Glob("../../../docs/*/*.md")
-	require.NoError(t, err)
-	row := regexp.MustCompile("(?m)^\\| `--((?:group|offsets?)\\.[a-z.]+)` \\| `?([\\w-]+)`? \\|")
-	defaults, documented := texts(group.DefaultConfig()), map[string]string{}
-	for _, key := range Tuning {
-		delete(defaults, key)
-	}
-	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		require.NoError(t, err)
-		for _, m := range row.FindAllStringSubmatch(string(text), -1) {
-			require.Equal(t, defaults[m[1]], m[2], "%s in %s", m[1], page)
-			documented[m[1]] = m[2]
-		}
-	}
-	require.Equal(t, defaults, documented)
 }
 
 // A field without a row could differ between the daemons of a cluster unnoticed.
