@@ -17,7 +17,7 @@ import (
 
 // noSuites are the documented targets that need no job.
 var noSuites = []string{
-	"help", "run", "cluster", "fmt", "clean", // They test nothing.
+	"help", "run", "cluster", "fmt", "docs", "clean", // They test nothing.
 	"ci", "verify", "jobs", "interop", // They run jobs.
 	"demo", "demo-lanes", // make test-long plays them.
 	"interop-lanes",     // Its rows are in the matrix.
