@@ -306,6 +306,12 @@ targets:
     dir: test/interop
     run: suite -parallel 6 -timeout 30m ./pause
     jobs: [{tier: full}]
+  - name: interop-behind ## part: the guide "My consumers are behind", with its commands as printed
+    tools: *kafka
+    docs: docs/guides/behind.md
+    dir: test/interop
+    run: suite -timeout 20m ./behind
+    jobs: [{tier: full}]
   - name: interop-retry ## part: --retry-after and --then-skip-to with a bad record in five clients and both protocols (ROWS=regexp; TRACE: a directory for timelines)
     tools: *clients
     dir: test/interop
