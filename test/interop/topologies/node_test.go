@@ -60,6 +60,11 @@ func isPlain(release []node) bool {
 	return !slices.ContainsFunc(release, func(n node) bool { return n.hidesItsKind() || n.isObstacle() || n.beginsPart || n.isForeignKeyJoin() })
 }
 
+// resultPrefixes returns the beginnings of the node's results. The last is that of the ones that an outer join holds back.
+func (n node) resultPrefixes() []string {
+	return []string{fmt.Sprintf("entry of node %d:", n.ID), fmt.Sprintf("record of node %d:", n.ID), fmt.Sprintf("record with a delay, of node %d:", n.ID)}
+}
+
 func (n node) hasFixedSize() bool { return n.is("fixedRepartition") }
 
 func has(release []node, ops ...string) bool {

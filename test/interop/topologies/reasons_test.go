@@ -177,8 +177,8 @@ var reasons = []reason{
 	},
 	{
 		name: "the producers have another partitioner", message: `the producers for the store (\S+) have another partitioner`, guide: "--assume-no-stream-partitioner",
-		holds: func(c claim) bool { return c.librdkafka && c.partitions > 1 },
-		flag:  func(claim) string { return "--assume-no-stream-partitioner" },
+		holds: func(c claim) bool { return c.librdkafka && c.partitions > 1 || c.isPlacedByTheApplication() },
+		flag:  func(c claim) string { return flagIf(!c.isPlacedByTheApplication(), "--assume-no-stream-partitioner") },
 	},
 	{
 		name: "a foreign-key join may be a left join", message: `the foreign-key join with the store (\S+) may be a left join`, guide: "foreign-key join",

@@ -132,6 +132,12 @@ func (r *run) deploy() {
 		return
 	}
 	r.tally.add("second releases", "deployed")
+	for _, n := range r.releases[0] {
+		// What a removed outer join still holds is never emitted, and how much that is varies on plain Kafka too: see [pair.due].
+		if !slices.ContainsFunc(r.release, func(kept node) bool { return kept.ID == n.ID }) {
+			r.ignored = append(r.ignored, n.resultPrefixes()[2])
+		}
+	}
 	if has(r.release, "globalTable") {
 		// Kafka Streams 4.4 does not start if a global table has got the number of a sub-topology with directories on the disk.
 		r.subject.replaceDisk()

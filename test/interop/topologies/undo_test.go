@@ -2,7 +2,6 @@ package topologies
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -90,8 +89,11 @@ func (r *run) rewind() {
 			flags = withFlag(flags, "--own-topic="+r.subject.ownTopic(n))
 		}
 		if n.is("unloggedCount") { // no backup has that state, and the command says so
-			r.ignored = append(r.ignored, fmt.Sprintf("entry of node %d:", n.ID))
+			r.ignored = append(r.ignored, n.resultPrefixes()...)
 		}
+	}
+	for _, n := range replayedOtherwise(r.releases[0]) {
+		r.ignored = append(r.ignored, n.resultPrefixes()...)
 	}
 	require.Empty(r.T, r.streamsUndo(flags...))
 	r.tally.add("undone", "rewound")
@@ -117,4 +119,16 @@ func (r *run) rewind() {
 		}
 	}
 	r.compare("after streams undo --rewind")
+}
+
+// replayedOtherwise returns the nodes for which a replay on plain Kafka is no reference. A task that joins a repartitioned stream with a
+// table reads the table to its end while the repartition topic is still empty, so early records meet other rows than they did live.
+func replayedOtherwise(release []node) (nodes []node) {
+	for _, n := range release {
+		follows := slices.ContainsFunc(nodes, func(earlier node) bool { return earlier.ID == n.From || earlier.ID == n.With })
+		if follows || n.repartitioned && n.is("joinTable", "leftJoinTable") {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }
