@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coordinatord/coordinatord/test/lab"
 	"github.com/stretchr/testify/require"
@@ -29,6 +30,7 @@ func TestLaterRelease(t *testing.T) {
 		"windows":     {2, protocols, addsWindowsBeforeABacklog},
 		"totals":      {2, protocols, func(a *ordinary) { addsTotals(a, a.client == classic) }},
 		"undescribed": {2, []client{streamsProtocol}, func(a *ordinary) { addsTotals(a, true, undescribed) }},
+		"latest":      {1, []client{streamsProtocol}, addsAQuietSourceWithLatest},
 		"processor":   {2, []client{streamsProtocol}, addsAProcessor},
 	} {
 		for _, c := range row.clients {
@@ -142,6 +144,23 @@ func addsTotals(a *ordinary, unchecked bool, settings ...string) {
 		require.NotContains(a.T, a.Must(a.checkArgs("count+totals", "--dry-run")...), "totals-changelog", "the daemon has checked it")
 	}
 	a.Until("there is no alert", func() error { return unless(!a.alerts("unchecked"), "there is") })
+}
+
+// The canary of a third release waits, and so pauses an instance whose new source has no commit.
+func addsAQuietSourceWithLatest(a *ordinary) {
+	const latest = "main.consumer.auto.offset.reset=latest"
+	names := a.Topic + "-names"
+	a.CreateTopic(names, testbed.Topic{Partitions: 1})
+	a.writes(names, spacedKey) // with records from before its start, latest and earliest differ
+	a.deploys("count+copy", latest)
+	a.hasTasks(8)
+	time.Sleep(10 * time.Second) // nothing shows that the tasks have fetched, or that the daemon has stored their start
+	a.host.Ask(slices.Concat([]string{"start", "canary", "count+filtered-copy"}, a.settings, []string{"application.id=" + a.id, "state.dir=" + a.T.TempDir()})...)
+	a.hasTasks(0)
+	a.writes(names, compactKey)
+	a.host.Ask("stop", "canary")
+	a.hasResults("page-")
+	require.Len(a.T, a.readAll(a.EndOffsets(a.Topic+"-results")), 2*ordinaryKeys, "a count and a copy of each key, and nothing from before the start")
 }
 
 // The release has the topics of the first one.

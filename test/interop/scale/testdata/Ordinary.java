@@ -19,6 +19,7 @@ import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.KTable;
 import org.apache.kafka.streams.kstream.Materialized;
+import org.apache.kafka.streams.kstream.Named;
 import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
@@ -132,6 +133,11 @@ public final class Ordinary {
         input.groupByKey().count(Materialized.as("state"));
         yield input.groupBy((user, page) -> user, Grouped.as("users")).windowedBy(minutes).count(Materialized.as("minutes"))
             .toStream((window, count) -> window.key()).mapValues(count -> "windowed");
+      }
+      case "count+copy", "count+filtered-copy" -> {
+        input.groupByKey().count(Materialized.as("state"));
+        KStream<String, String> names = builder.stream(topic + "-names");
+        yield topology.equals("count+copy") ? names : names.filter((key, value) -> true, Named.as("all"));
       }
       case "count+totals" -> {
         input.groupByKey().count(Materialized.as("state"));
