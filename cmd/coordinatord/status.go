@@ -56,7 +56,7 @@ func (a *app) status(ctx context.Context, c *clientFlags, short bool, connection
 	if short {
 		return a.printReady(c.output, &report.Readiness)
 	}
-	if err := c.get(ctx, "/v1/cluster", &report.Cluster); err != nil {
+	if err := c.get(ctx, "/v1/cluster?probe=true", &report.Cluster); err != nil {
 		return err
 	}
 	if err := c.get(ctx, "/v1/kafka", &report.Kafka); err != nil {
@@ -137,12 +137,17 @@ func (a *app) printDaemon(r *statusReport) error {
 	for _, n := range r.Nodes {
 		role := "follower"
 		switch {
+		case n.Down:
+			role = "down"
 		case n.Data && !n.Voter:
 			role = "data"
 		case r.LeaderID == 0:
 			role = "-"
 		case r.LeaderID == n.ID:
 			role = "leader"
+		}
+		if r.Standalone {
+			n.Raft = "-"
 		}
 		row := []any{n.ID, role, n.Bootstrap, n.Raft, n.Voter}
 		if racks {
@@ -152,6 +157,11 @@ func (a *app) printDaemon(r *statusReport) error {
 	}
 	if err := a.printTable(&nodes); err != nil {
 		return err
+	}
+	if q := r.Quorum; q != nil && q.Available < q.Voters {
+		if _, err := fmt.Fprintln(a.stdout, printable(q.Outlook)); err != nil {
+			return err
+		}
 	}
 	for _, n := range r.Nodes {
 		if err := a.printRefusal(n.Refused); err != nil {

@@ -21,8 +21,8 @@ import (
 
 func (p *process) newReporter() *report.Reporter {
 	return report.New(p, report.Config{
-		Bootstrap: p.bootstrap, Reasons: p.Reasons, Directory: p.sharedDirectory.Load, LaneGroups: p.laneGroups.match, Adopts: p.migration.Adopts,
-		RaftListen: p.cfg.RaftListen, Rack: p.cfg.Rack, LagInterval: p.cfg.LagInterval, LagMaxGauges: p.cfg.LagMaxGauges,
+		Bootstrap: p.bootstrap, Commands: p.commands, Reasons: p.Reasons, Directory: p.sharedDirectory.Load, LaneGroups: p.laneGroups.match,
+		Adopts: p.migration.Adopts, RaftListen: p.cfg.RaftListen, Rack: p.cfg.Rack, LagInterval: p.cfg.LagInterval, LagMaxGauges: p.cfg.LagMaxGauges,
 	})
 }
 

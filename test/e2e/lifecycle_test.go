@@ -43,7 +43,7 @@ func TestServeLifecycle(t *testing.T) {
 	delete(cluster, "term")
 	require.Equal(t, map[string]any{"node_id": 7.0, "leader_id": 7.0, "nodes": []any{
 		map[string]any{"id": 7.0, "raft": "127.0.0.1:9190", "bootstrap": d.Bootstrap, "voter": true},
-	}}, cluster)
+	}, "standalone": true, "commands": map[string]any{"flags": "--daemon " + d.Bootstrap}}, cluster)
 	status, body = d.get("/metrics")
 	require.Equal(t, http.StatusOK, status)
 	for _, name := range []string{"coordinatord_leading 1", "coordinatord_connections 0", `coordinatord_raft_leader_id{shard="0"} 7`, "go_goroutines"} {

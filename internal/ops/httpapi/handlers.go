@@ -36,8 +36,18 @@ func (h *handlers) ready(w http.ResponseWriter, _ *http.Request) {
 	write(w, http.StatusOK, Readiness{Ready: true, Reasons: []string{}})
 }
 
-func (h *handlers) cluster(w http.ResponseWriter, _ *http.Request) {
-	c := h.src.Cluster()
+// cluster asks the other daemons only on request, because one that hangs delays the response.
+func (h *handlers) cluster(w http.ResponseWriter, r *http.Request) {
+	var c Cluster
+	switch probe := r.URL.Query().Get("probe"); probe {
+	case "", "false":
+		c = h.src.Cluster()
+	case "true":
+		c = h.src.ProbeCluster(r.Context())
+	default:
+		write(w, http.StatusBadRequest, Problem{fmt.Sprintf("probe is true or false, not %q", probe)})
+		return
+	}
 	if c.Nodes == nil {
 		c.Nodes = []Node{}
 	}
@@ -180,7 +190,7 @@ func keyQuery(r *http.Request) (KeyQuery, error) {
 	case "hex":
 		q.Key, err = hex.DecodeString(params.Get("key"))
 		if err != nil {
-			return KeyQuery{}, fmt.Errorf("key is not hexadecimal: %w", err)
+			return KeyQuery{}, errors.New("key is not hexadecimal: each byte takes two of the digits 0-9 and a-f, as in 00ff")
 		}
 	default:
 		return KeyQuery{}, fmt.Errorf("key_encoding is text or hex, not %q", encoding)

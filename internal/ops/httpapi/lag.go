@@ -69,8 +69,9 @@ type ViewUsage struct {
 
 // ViewReader is a group with its lag in one view.
 type ViewReader struct {
-	Group   string `json:"group"`
-	Members int    `json:"members"`
+	Group       string `json:"group"`
+	Members     int    `json:"members"`     // all of the group
+	Subscribers int    `json:"subscribers"` // those of them that subscribe to the view
 	RecordLag
 }
 

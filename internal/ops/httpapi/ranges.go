@@ -79,7 +79,7 @@ type WorkerOffset struct {
 type KeyQuery struct {
 	Group, Topic string
 	Key          []byte // not nil
-	Partition    int32  // -1: search for the key
+	Partition    int32  // or the number of a lane; -1: search for the key
 }
 
 // Key is the response to GET /v1/groups/{group}/key.
@@ -97,6 +97,7 @@ type Key struct {
 	LogEnd   *int64 `json:"log_end,omitempty"`
 	Lag      *int64 `json:"lag,omitempty"` // the slot's lag, in offsets of the partition
 	Shared   bool   `json:"shared"`
+	Parked   bool   `json:"parked,omitempty"`
 
 	// The outcome of the search for the key's partition.
 	FoundAt  *int64  `json:"found_at,omitempty"`  // offset of a record with the key

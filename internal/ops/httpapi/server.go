@@ -40,7 +40,10 @@ var ErrNotFound = errors.New("there is no")
 
 // Source supplies the data of the JSON endpoints. Its methods are called from many goroutines.
 type Source interface {
+	// Cluster asks no other daemon.
 	Cluster() Cluster
+	// ProbeCluster is like Cluster, but asks the other daemons, and so also knows the quorum.
+	ProbeCluster(ctx context.Context) Cluster
 	Kafka() Kafka
 	// Views returns ok false while they are not known.
 	Views() (views []View, ok bool)

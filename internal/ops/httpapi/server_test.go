@@ -36,6 +36,10 @@ func (s *fakeSource) Views() ([]View, bool) {
 	return []View{{View: "orders.x8", ID: "i", Topic: "orders", Factor: 8, Partitions: 24, Serves: true, TopicPartitions: 3, Layout: "3x8"}}, s.err == nil
 }
 
+func (s *fakeSource) ProbeCluster(context.Context) Cluster {
+	return Cluster{Nodes: []Node{{ID: 2, Down: true}}}
+}
+
 func (s *fakeSource) EachGroup(_ context.Context, visit func(GroupSummary)) error {
 	visit(GroupSummary{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"})
 	return s.err
@@ -94,6 +98,8 @@ func TestAnswers(t *testing.T) {
 		"live":           {target: "/livez", status: 200, want: `{"live":true}`},
 		"ready":          {target: "/readyz", status: 200, want: `{"ready":true,"reasons":[]}`},
 		"not ready":      {src: fakeSource{reasons: []string{"a", "b"}}, target: "/readyz", status: 503, want: `{"ready":false,"reasons":["a","b"]}`},
+		"probed cluster": {target: "/v1/cluster?probe=true", status: 200, want: `"down":true`},
+		"bad probe":      {target: "/v1/cluster?probe=1", status: 400, want: "probe is true or false"},
 		"cluster":        {target: "/v1/cluster", status: 200, want: `{"node_id":1,"leader_id":2,"term":7,"nodes":[]}`},
 		"kafka":          {target: "/v1/kafka", status: 200, want: `{"cluster_id":"c","reachable":false,"brokers":[],"error":"refused"}`},
 		"groups":         {target: "/v1/groups", status: 200, want: `{"groups":[{"group":"g","state":"Stable","type":"classic","protocol_type":"consumer"}]}`},
@@ -116,7 +122,7 @@ func TestAnswers(t *testing.T) {
 		"empty key":            {target: "/v1/groups/g/key?topic=t&key=", status: 200, want: `"partition_by":""`},
 		"no key":               {target: "/v1/groups/g/key?topic=t", status: 400, want: `{"error":"key is missing; an empty one is written key="}`},
 		"key of no topic":      {target: "/v1/groups/g/key?key=k", status: 400, want: `{"error":"topic is missing"}`},
-		"bad hexadecimal":      {target: "/v1/groups/g/key?topic=t&key=0g&key_encoding=hex", status: 400, want: "key is not hexadecimal"},
+		"bad hexadecimal":      {target: "/v1/groups/g/key?topic=t&key=0g&key_encoding=hex", status: 400, want: "key is not hexadecimal: each byte takes two"},
 		"bad encoding":         {target: "/v1/groups/g/key?topic=t&key=0&key_encoding=utf16", status: 400, want: `{"error":"key_encoding is text or hex, not \"utf16\""}`},
 		"bad partition":        {target: "/v1/groups/g/key?topic=t&key=0&partition=-1", status: 400, want: `{"error":"partition is a number from 0 on, not \"-1\""}`},
 		"key twice":            {target: "/v1/groups/g/key?topic=t&key=0&key=1", status: 400, want: `{"error":"key is given twice"}`},

@@ -12,6 +12,17 @@ type Cluster struct {
 	LeaderID uint64 `json:"leader_id"` // 0: none known
 	Term     uint64 `json:"term"`
 	Nodes    []Node `json:"nodes"`
+	// Standalone is set for a daemon without --cluster and --join. It does not listen at its Raft address.
+	Standalone bool     `json:"standalone,omitempty"`
+	Quorum     *Quorum  `json:"quorum,omitempty"` // only with the parameter probe=true, and once the log is open
+	Commands   Commands `json:"commands,omitzero"`
+}
+
+// Commands says how the commands of coordinatord reach the daemon that responds.
+type Commands struct {
+	Flags string `json:"flags"` // for a shell; the files are those on the daemon's machine
+	// NeedLogin means that commands which use the client port also need the operator's own settings for TLS or SASL.
+	NeedLogin bool `json:"need_login,omitempty"`
 }
 
 // Kafka is the response to GET /v1/kafka: the node's cached state of the Kafka cluster.
@@ -30,6 +41,10 @@ type Node struct {
 	Raft      string `json:"raft"`      // host:port
 	Bootstrap string `json:"bootstrap"` // host:port
 	Voter     bool   `json:"voter"`
+	// Down means that it does not respond to the leader or, with probe=true, to this daemon.
+	Down bool `json:"down,omitempty"`
+	// Voteless marks a voter that withholds its vote, because it has lost its data directory. It is known only with probe=true.
+	Voteless bool `json:"voteless,omitempty"`
 	// In a cluster: the brokers for which this daemon is advertised, and whether it is about to stop.
 	Brokers  []int32 `json:"brokers,omitempty"`
 	Draining bool    `json:"draining,omitempty"`
@@ -103,6 +118,7 @@ type GroupSummary struct {
 // Group is the response to GET /v1/groups/{group}.
 type Group struct {
 	Group        string   `json:"group"`
+	ShellName    string   `json:"shell_name,omitempty"` // the name in quotes for a shell; absent: it needs none
 	State        string   `json:"state"`
 	ProtocolType string   `json:"protocol_type"`
 	Protocol     string   `json:"protocol"` // the assignor that the members agreed on

@@ -115,6 +115,17 @@ func (g *Group) topic(name string) *Topic {
 	return &g.Topics[i]
 }
 
+// OffsetOf returns the offset below which the records of a slot are processed, if the group has a position in its partition.
+func (g *Group) OffsetOf(topic string, id image.TopicID, partition int32, slot uint32) (offset int64, ok bool) {
+	t := find(g.Topics, topic, func(t *Topic) string { return t.Name })
+	for i := 0; t != nil && i < len(t.Positions); i++ {
+		if p := &t.Positions[i]; p.Partition == partition && (p.ID == id || p.ID == image.TopicID{} && !ok) {
+			offset, ok = p.Steps[sort.Search(len(p.Steps), func(i int) bool { return p.Steps[i].Lo > slot })-1].Offset, true
+		}
+	}
+	return offset, ok
+}
+
 // Include lists all partitions of a topic in the result, also those that the group is not known to read.
 func (g *Group) Include(topic string) { g.topic(topic).included = true }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/group/event"
 	"github.com/coordinatord/coordinatord/internal/group/image"
+	"github.com/coordinatord/coordinatord/internal/ops/attention"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/internal/ops/lag"
 )
@@ -78,6 +79,9 @@ func (rep *Reporter) Group(ctx context.Context, name string) (httpapi.Group, boo
 		measured = rep.measure(ctx, &d, topics)
 	}
 	g := groupJSON(&d, logEndsOf(&measured))
+	if word := attention.ShellWord(name); word != name {
+		g.ShellName = word
+	}
 	g.Scaling = rep.parts.Streams.Describe(name)
 	g.GroupHome = rep.parts.Homes.Describe(name, onKafka)
 	if missing != "" {

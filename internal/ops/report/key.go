@@ -38,7 +38,14 @@ func (rep *Reporter) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, 
 		return httpapi.Key{}, err
 	}
 	k := httpapi.Key{Group: q.Group, Topic: q.Topic, Partition: q.Partition, PartitionBy: "given", Frontier: -1, Shared: d.Shared != nil, Header: rule.Header}
-	switch {
+	k.Slot = rule.Slot(q.Key, 0)
+	k.SlotHex = fmt.Sprintf("%08x", k.Slot)
+	tables, _ := rep.node.Loop().LaneTables()
+	switch l, isLane := tables.ByID(id).Lane(q.Partition); {
+	case isLane && !l.Range.Has(k.Slot):
+		return httpapi.Key{}, fmt.Errorf("%w such key in lane %d, which has other keys of partition %d", httpapi.ErrNotFound, q.Partition, l.Partition)
+	case isLane: // the number that its consumer logs as the partition
+		k.Partition = l.Partition
 	case q.Partition >= 0:
 	case rule.By == order.Header: // no partitioner knows the header
 		k.Partition, k.PartitionBy = 0, "records"
@@ -60,15 +67,20 @@ func (rep *Reporter) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, 
 	if k.Partition >= partitions {
 		return httpapi.Key{}, fmt.Errorf("%w partition %d of topic %s, which has %d", httpapi.ErrNotFound, k.Partition, q.Topic, partitions)
 	}
-	k.Slot = rule.Slot(q.Key, 0)
-	k.SlotHex = fmt.Sprintf("%08x", k.Slot)
 	if d.Shared != nil {
 		findSlot(&k, d.Shared, id)
 	} else {
 		findOwner(&k, &d)
+		if err := rep.findResumption(ctx, &k, id); err != nil {
+			return httpapi.Key{}, err
+		}
 	}
-	for _, s := range d.Parked { // a group without members has no ranges that would show it
-		if d.Shared == nil && s.Topic == k.Topic && s.Partition == k.Partition && s.Slot == k.Slot {
+	for _, s := range d.Parked {
+		if s.Topic != k.Topic || s.Partition != k.Partition || s.Slot != k.Slot {
+			continue
+		}
+		k.Parked = true
+		if d.Shared == nil { // a group without members has no ranges that would show it
 			k.Frontier, k.Range.Offset, k.Range.Reason = s.Committed, s.Committed, "its key is parked"
 		}
 	}
@@ -156,6 +168,19 @@ func findSlot(k *httpapi.Key, d *event.RangeDescription, id image.TopicID) {
 			k.Range = rangeJSON(found, &found.Ranges[i])
 		}
 	}
+}
+
+// findResumption fills in the offset at which the next member of a stopped group would begin the key. The partition's committed offset is
+// that of its slowest key, which may be parked far behind.
+func (rep *Reporter) findResumption(ctx context.Context, k *httpapi.Key, id image.TopicID) error {
+	groups, err := rep.progress(ctx, k.Group)
+	if len(groups) == 0 {
+		return err
+	}
+	if offset, ok := groups[0].OffsetOf(k.Topic, id, k.Partition, k.Slot); ok {
+		k.Frontier = offset
+	}
+	return nil
 }
 
 // findOwner fills in the owner of the key's partition in a classic group.

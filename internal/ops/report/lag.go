@@ -114,7 +114,9 @@ func (rep *Reporter) ViewUsage(ctx context.Context, name string) (httpapi.ViewUs
 		if g, t := pair.Group, pair.Topic; t.Name == name {
 			out.ReadersTotal++
 			if len(out.Readers) < httpapi.MaxViewReaders {
-				out.Readers = append(out.Readers, httpapi.ViewReader{Group: g.Name, Members: g.Members, RecordLag: lagJSON(&t.Amount, g.Time)})
+				out.Readers = append(out.Readers, httpapi.ViewReader{
+					Group: g.Name, Members: g.Members, Subscribers: rep.subscribers(g.Name, name), RecordLag: lagJSON(&t.Amount, g.Time),
+				})
 			}
 		}
 	}
@@ -132,6 +134,23 @@ func (rep *Reporter) ViewUsage(ctx context.Context, name string) (httpapi.ViewUs
 		}
 	}
 	return out, nil
+}
+
+// subscribers counts the members of a group that subscribe to a topic or view.
+func (rep *Reporter) subscribers(group, topic string) (n int) {
+	rep.node.Loop().ReadImage(func(st *image.State) {
+		im := st.Group(group)
+		if im == nil {
+			return
+		}
+		all := im.IsStreams() && im.Subscribed().Has(topic) // they share one topology
+		for i := range im.Members {
+			if all || slices.Contains(im.TopicsOf(i), topic) {
+				n++
+			}
+		}
+	})
+	return n
 }
 
 // lagJSON translates an amount that was measured at a time.

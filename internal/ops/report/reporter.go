@@ -2,14 +2,13 @@ package report
 
 import (
 	"context"
-	"net"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/fetches"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -34,12 +33,14 @@ type Node interface {
 	Loop() *coordinator.Loop // nil early in the start
 	Store() *raftstore.Store // nil until the log is open
 	Announcements() *nodes.Image
-	Refusal(id uint64) string // why the daemon has lately refused another one
+	ClientOf(id uint64) *admin.Client // the log must be open
+	Refusal(id uint64) string         // why the daemon has lately refused another one
 }
 
 // Config has what is known when HTTP starts.
 type Config struct {
-	Bootstrap        func() string           // this daemon's advertised address
+	Bootstrap        func() string // this daemon's advertised address
+	Commands         func() httpapi.Commands
 	Reasons          func() []string         // why the daemon is not ready
 	Directory        func() *kafka.Directory // returns nil early in the start
 	LaneGroups       func(group string) bool // a daemon's --lanes-groups names the group
@@ -96,38 +97,6 @@ func (rep *Reporter) Views() ([]httpapi.View, bool) {
 		return nil, false
 	}
 	return rep.parts.Views.Describe(), true
-}
-
-// Cluster implements httpapi.Source.
-func (rep *Reporter) Cluster() httpapi.Cluster {
-	c := httpapi.Cluster{NodeID: rep.node.ID()}
-	store := rep.node.Store()
-	if store != nil {
-		s := store.Status()
-		c.LeaderID, c.Term = s.LeaderID, s.Term
-	}
-	if store == nil || !rep.node.Clustered() {
-		// A single node binds no Raft listener; the address is the one it would have.
-		c.Nodes = []httpapi.Node{{ID: rep.node.ID(), Raft: rep.cfg.RaftListen, Bootstrap: rep.cfg.Bootstrap(), Voter: true, Rack: rep.cfg.Rack}}
-		return c
-	}
-	im := rep.node.Announcements()
-	for _, m := range store.Members() {
-		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter}
-		if !m.Alive { // one that responds has been upgraded since
-			n.Refused = rep.node.Refusal(m.ID)
-		}
-		if report, ok := im.Node(m.ID); ok {
-			n.Bootstrap = net.JoinHostPort(report.Host, strconv.Itoa(int(report.Bootstrap)))
-			n.Brokers, n.Draining = im.Brokers(m.ID), report.Draining
-			n.Data, n.Rack = report.Data(), report.Rack()
-		}
-		if m.ID == rep.node.ID() {
-			n.Bootstrap = rep.cfg.Bootstrap()
-		}
-		c.Nodes = append(c.Nodes, n)
-	}
-	return c
 }
 
 // Kafka implements httpapi.Source.
