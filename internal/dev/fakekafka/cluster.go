@@ -88,6 +88,7 @@ func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 		c.Close()
 		return nil, err
 	}
+	c.keepDeletions(ctx)
 	c.watchTopics()
 	c.disableACLs()
 	c.widenCommittedFetches()
