@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { complaints, inspect, launch, openTab, quick } from "./browser.js";
-import { bin, paste, run, scratch, start, startCluster, startDev, stopAll } from "./processes.js";
+import { bin, leaderAt, paste, run, scratch, start, startCluster, startDev, stopAll } from "./processes.js";
 
 const failingKey = "customer-42";
 
@@ -49,6 +49,11 @@ async function find(key) {
   await page.keyboard.press("Enter");
 }
 
+/** Runs the command in an element as it is printed, and returns its output. @param {string} selector @param {string} hasText */
+async function pasteFrom(selector, hasText) {
+  return (await paste(String(await page.locator(selector, { hasText }).first().locator(".command code").textContent()))).stdout;
+}
+
 /** Inspects a screen that would otherwise change while it is measured. @param {string} screen */
 async function inspectPaused(screen) {
   await press("Pause");
@@ -74,8 +79,8 @@ describe("the page", () => {
     startClient("consume", "orders", "billing", "billing-service");
     for (const name of ["east", "north", "west"]) workers[name] = startClient("work", "orders", "fulfilment", name, failingKey);
     await runClient("commit", "orders", "0", "nightly-export");
-    await sees("tr", /fulfilmentStable guardedrange 3.*orders/);
-    await sees("tr", /billingStable guardedclassic 1.*orders/);
+    await sees("tr", /fulfilmentStablerange 3.*orders/);
+    await sees("tr", /billingStableclassic 1.*orders/);
     await inspectPaused("groups");
     await link("Empty 1").click();
     await seesNo("tr", "billing");
@@ -87,15 +92,18 @@ describe("the page", () => {
     await sees("tr", /Node \dleader/);
     await sees(".badge", /^reachable/);
     assert.equal(await page.locator("tbody tr").count(), target.peers.length + 1);
+    await sees("p", quick ? "There is only one voter" : "The cluster goes on if one voter fails");
+    await sees("[data-label='Raft address']", quick ? "none without a cluster" : /:\d+$/);
     await inspect(page, "cluster");
   });
 
   test("shows views with their readers and their spread, and why one does not serve", async () => {
     await link("Views").click();
     await sees(".empty", "No views yet");
+    await pasteFrom(".empty", "No views yet"); // creates orders.x8
     await Promise.all(["clicks", "retired"].map((topic) => runClient("topic", topic, "1")));
     await runClient("fill", "clicks", "1000", "400");
-    for (const [topic, factor, ...flags] of [["orders", "8"], ["payments", "8", "--listed"], ["clicks", "512"], ["retired", "2"]]) {
+    for (const [topic, factor, ...flags] of [["payments", "8", "--listed"], ["clicks", "512"], ["retired", "2"]]) {
       await run("coordinatord", "views", "create", `${topic}.x${factor}`, "--of", topic, "--factor", factor, ...flags, "--bootstrap", target.bootstrap);
     }
     await Promise.all([runClient("topic", "payments", "4"), runClient("delete", "retired"), runClient("commit", "orders.x8", "0", "backfill")]);
@@ -150,7 +158,7 @@ describe("the page", () => {
     await inspectPaused("classic-group");
     await page.getByLabel("Encoding").selectOption("hex");
     await find("xyz");
-    await sees(".answer", "not hexadecimal");
+    await sees(".answer", /not hexadecimal: each byte takes two of the digits 0-9 and a-f, as in 00ff$/);
     await page.getByRole("spinbutton").fill("9");
     await find("ff");
     await sees(".answer", "no partition 9");
@@ -164,6 +172,8 @@ describe("the page", () => {
     await openGroup("audit");
     await sees(".tiles", /epoch \d.*Assignoruniform/);
     await sees("tr", /regex .*orders: 0–1$/);
+    await find("customer-7");
+    await sees(".answer", /Ownerkgo \(\S+\)Host127\.0\.0\.1Partition/);
     first.kill("SIGKILL");
     const second = startClient("match", "orders.*", "audit");
     await sees("tr", /nonetarget orders: \d$/);
@@ -258,14 +268,16 @@ describe("the page", () => {
     // Four members need lanes of both partitions. The producer of orders has franz-go's default client id.
     const consumers = [1, 2, 3, 4].flatMap((n) => [startClient("consume", "orders", "shipping", `shipping-${n}`), startClient("consume", "orders", "mixed", "kgo")]);
     await link("Groups").click();
-    await sees("tr", /shippingStable guardedlanes 4/);
+    await sees("tr", /shippingStablelanes 4/);
     await openGroup("shipping");
     await sees(".tiles", /Lanes\d+in \d partition/);
     await sees("[aria-label=Lanes] .owner", /^1\d\d/);
+    await sees(".tiles", /Members4more than \d+ would not help/);
+    await sees("p", /^On the daemon: a consumer that joins this group directly at Kafka gets no partitions/);
     for (const n of [1, 2, 3, 4]) await sees("tr", new RegExp(`shipping-${n}.*orders: \\S+ \\(lanes? 1\\d\\d`));
     const member = await page.locator("tr", { hasText: /shipping-1.*orders: / }).textContent();
     assert.equal(member?.match(/shipping-1-/g)?.length, 1, "a member's id is shown once");
-    await page.screenshot({ path: join(bin, "screenshots", "page.png"), caret: "initial" });
+    await page.screenshot({ path: join(bin, "screenshots", "page.png"), fullPage: true, clip: { x: 0, y: 0, width: 1280, height: 1215 }, caret: "initial" });
     await find("customer-7");
     await sees(".answer", /Ownershipping-\d.*Lane1\d\d/);
     await page.locator("summary", { hasText: "lanes" }).first().press("Enter");
@@ -273,6 +285,7 @@ describe("the page", () => {
     await run("coordinatord", "keys", "park", "shipping", "--key", "customer-7", "--bootstrap", target.bootstrap);
     await sees("[aria-label='Parked keys'] tr", /orders-\dslot \w{8}.*operator.*days left/);
     await sees("[aria-label=Offsets] .badge", /\d parked/);
+    assert.match(await pasteFrom(".notice", "1 key parked"), /"customer-7"$/m);
     await inspectPaused("lanes");
     const steer = (/** @type {string[]} */ ...args) => run("coordinatord", ...args, "--bootstrap", target.bootstrap);
     await sees("[aria-label='Order, rate and retries']", /by key; records without one stay in order.*no limit.*wait for an operator/);
@@ -286,7 +299,8 @@ describe("the page", () => {
     await steer("groups", "pause", "shipping", "--reason", "<b>migration");
     await sees(".notice", /Paused:.*\(<b>migration\).*groups resume/);
     await inspectPaused("lanes-steered");
-    await steer("groups", "resume", "shipping");
+    await pasteFrom(".notice", "Paused:");
+    await seesNo(".notice", "Paused:");
     await openGroup("mixed");
     await sees(".notice", /Lanes:.*client\.id/);
     await sees("tr", /kgo.*client\.id/);
@@ -310,6 +324,7 @@ describe("the page", () => {
     await inspectPaused("attention");
     await link(`parked ${group}`).press("Enter");
     await sees("h2", "Parked keys");
+    assert.match(await pasteFrom(".notice", "1 key parked"), /^jobs +0 +0 /m);
     await page.goto(filtered);
     await sees(`${list} li`, group);
     await run("coordinatord", "keys", "retry", group, "--all", "--bootstrap", target.bootstrap);
@@ -410,10 +425,73 @@ describe("the page", () => {
     test("lists a consumer that hangs at the last record", async () => {
       await page.goto(`${target.url}#group?name=hanging`);
       await sees(".notice", /[Ss]talled:.*invoices-0 has stood at offset 9/);
+      assert.match(await pasteFrom(".notice", "talled:"), /keys park --group hanging/);
       await page.goto(`${target.url}#groups?problems=hanging`);
       await sees("[aria-label='Needs attention'] li", /hanging.*invoices\/0 has stood at offset 9/);
     });
   });
+
+  test("counts the lag of a stopped group, and finds each key's own position", async () => {
+    await runClient("topic", "parcels", "1");
+    await runClient("fill", "parcels", "3000", "0");
+    await runClient("commit", "parcels", "500", "sorting");
+    await page.goto(`${target.url}#group?name=sorting`);
+    await sees(".tiles", /^Lag2,500records, .* behind/);
+    await sees("[aria-label=Offsets] tr", /^parcels-0.*5003,0002,500/);
+
+    await run("coordinatord", "lanes", "enable", "sorting", "--bootstrap", target.bootstrap);
+    await run("coordinatord", "keys", "park", "sorting", "--partition", "0", "--offset", "506", "--bootstrap", target.bootstrap);
+    const consumer = startClient("consume", "parcels", "sorting", "sorter");
+    await sees(".tiles", /^Lag0records/);
+    await find("customer-2999");
+    await sees(".answer", /Ownersorter-.*Lane\d+.*Offsets behind0/);
+    const lane = String(await page.locator(".answer div:has(> dt:text-is('Lane')) dd").textContent());
+    await page.getByLabel("Partition or lane").fill(lane);
+    await Promise.all([page.waitForResponse((response) => response.url().endsWith(`partition=${lane}`) && response.ok()), find("customer-2999")]);
+    await sees(".answer", new RegExp(`Partitionparcels-0Lane${lane}`));
+
+    consumer.stdin.end(); // it leaves the group
+    await sees(".heading .badge", "Empty");
+    await page.getByLabel("Partition or lane").fill("");
+    await find("customer-2999");
+    await sees(".answer", /Ownernobody.*Committed3,000Offsets behind0/);
+    await find("customer-506");
+    await sees(".answer", /StateparkedCommitted50\dOffsets behind2,(500|49\d)/);
+    await inspectPaused("stopped-group");
+  });
+
+  if (!quick) {
+    test("marks the killed leader on both other daemons, and goes on showing lag and keys", async () => {
+      await runClient("topic", "refunds", "1");
+      await runClient("fill", "refunds", "700", "0");
+      await runClient("commit", "refunds", "100", "refunding");
+      const [leader, other] = await leaderAt(target.url) === target.peers[1].id ? target.peers.toReversed() : target.peers;
+      if (await leaderAt(target.url) !== leader.id) await run("coordinatord", "cluster", "transfer", String(leader.id), "--daemon", target.bootstrap);
+      await page.goto(`${target.url}#group?name=refunding`);
+      await sees(".tiles", /^Lag600records/);
+      await sees("[role=status]", "Live");
+
+      process.kill(leader.pid, "SIGKILL");
+      const alert = new RegExp(`^Node ${leader.id} is down. One more failure stops the cluster`);
+      await sees("[role=alert] .notice", alert);
+      await sees("[role=status]", "Degraded");
+      await runClient("commit", "refunds", "450", "refunding");
+      await sees(".tiles", /^Lag250records/);
+      await find("customer-7");
+      await sees(".answer", /Partitionrefunds-0.*Committed450Offsets behind250/);
+      await link("Cluster").click();
+      await sees("tr", new RegExp(`^Node ${leader.id}voterdown`));
+      await sees("tr", /^Node \dleaderup/);
+      await inspectPaused("node-down");
+      const tab = await openTab(browser, other.url); // one of the two is a follower
+      await tab.locator("[role=alert] .notice", { hasText: alert }).waitFor();
+      await tab.close();
+
+      await target.restart(leader);
+      await sees("tr", new RegExp(`^Node ${leader.id}voterup`));
+      await sees("[role=status]", "Live");
+    });
+  }
 
   test("says what does not exist", async () => {
     await page.goto(`${target.url}#group?name=missing`);
@@ -474,17 +552,18 @@ describe("the page", () => {
 
   if (!quick) {
     test("says when the cluster has lost its majority", async () => {
-      for (const pid of target.peers) process.kill(pid, "SIGKILL");
+      for (const { pid } of target.peers) process.kill(pid, "SIGKILL");
       await sees("[role=alert]", /not ready.*leader/);
+      await sees("[role=alert] .notice", /^Node \d is down. Node \d is down. This daemon reaches no majority/);
       await sees(".notice", "Out of date");
       await inspectPaused("no-leader");
     });
   }
 
-  test("loads without the token, and asks for it", async () => {
+  test("loads without the token, asks for it, and names its file in commands", async () => {
     const [token, file] = ["0123456789abcdef0123456789abcdef+/=", join(scratch, "token")];
     writeFileSync(file, token, { mode: 0o600 });
-    const { url } = await startDev("--http-token-file", file);
+    const { url, bootstrap } = await startDev("--http-token-file", file);
     await page.close();
     page = await openTab(browser, url);
     await page.getByLabel("Token").fill("wrong");
@@ -497,6 +576,12 @@ describe("the page", () => {
     assert.equal(page.url(), url);
     await page.reload();
     await sees(".empty", "No groups yet");
+    await run("page-client", bootstrap, "topic", "jobs", "1");
+    start("page-client", bootstrap, "consume", "jobs", "night", "night");
+    await sees("tr", /^nightStable/);
+    await run("coordinatord", "groups", "pause", "night", "--bootstrap", bootstrap);
+    assert.match(await pasteFrom("[aria-label='Needs attention'] li", "night"), /paused/i);
+    assert(!(await page.content()).includes(token), "the token itself is not shown");
     await press("Forget token");
     await sees("h1", "Token required");
     assert.equal(await page.evaluate(() => sessionStorage.length + localStorage.length), 0);

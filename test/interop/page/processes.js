@@ -16,9 +16,10 @@ import { promisify } from "node:util";
  * @property {string} url of the page
  * @property {string} bootstrap
  * @property {number} pid of the daemon that serves the page
- * @property {number[]} peers the process ids of the other daemons
- * @property {() => Promise<unknown>} restart brings that daemon back after a kill
+ * @property {Peer[]} peers the other daemons
+ * @property {(peer?: Peer) => Promise<unknown>} restart brings that daemon, or a peer, back after a kill
  */
+/** @typedef {{ id: number, pid: number, url: string }} Peer */
 
 export const bin = fileURLToPath(new URL("../../../bin", import.meta.url));
 export const scratch = mkdtempSync(join(tmpdir(), "coordinatord-page-"));
@@ -83,18 +84,22 @@ export async function startDev(...flags) {
   return { url: `http://127.0.0.1:${http}/`, bootstrap, peers: [], pid: await restart(), restart };
 }
 
-/** What `make cluster` starts. A follower serves the page, so that group data takes the way through the leader. @returns {Promise<Target>} */
+/** Three daemons beside a real broker. A follower serves the page, so that group data takes the way through the leader. @returns {Promise<Target>} */
 export async function startCluster() {
-  const cluster = start("cluster");
+  const cluster = start("cluster", "--brokers", "1");
   const [, bootstrap] = await cluster.prints(/BOOTSTRAP=(\S+)\n/);
-  /** @param {number} id */
-  const node = (id) => cluster.prints(new RegExp(`node ${id}: process (\\d+),.* (http://[^,\\s]+),`));
-  const { leader_id } = await (await fetch(`${(await node(1))[2]}/v1/cluster`)).json();
-  const [, pid, url] = await node(leader_id === 1 ? 2 : 1);
-  const peers = (await Promise.all([1, 2, 3].map(node))).filter((match) => match[1] !== pid).map((match) => Number(match[1]));
-  function restart() {
+  const nodes = await Promise.all([1, 2, 3].map(async (id) => {
+    const [, pid, url] = await cluster.prints(new RegExp(`node ${id}: process (\\d+),.* (http://[^,\\s]+),`));
+    return { id, pid: Number(pid), url: `${url}/` };
+  }));
+  const own = nodes[await leaderAt(nodes[0].url) === 1 ? 1 : 0];
+  /** Each daemon is brought back at most once, so its line in the output is the only one. */
+  async function restart(node = own) {
     cluster.kill("SIGUSR1");
-    return cluster.prints(/is back/);
+    node.pid = Number((await cluster.prints(new RegExp(`node ${node.id} is back: process (\\d+)\n`)))[1]);
   }
-  return { url: `${url}/`, bootstrap, peers, pid: Number(pid), restart };
+  return { url: own.url, bootstrap, peers: nodes.filter((node) => node !== own), pid: own.pid, restart };
 }
+
+/** The leader that a daemon knows, or 0. @param {string} url of its page @returns {Promise<number>} */
+export const leaderAt = async (url) => (await (await fetch(`${url}v1/cluster`)).json()).leader_id;

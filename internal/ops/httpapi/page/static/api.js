@@ -8,7 +8,7 @@ import { paces, watch, watchList } from "./poll.js";
 export const readiness = () => watch("readyz", paces.health);
 
 /** @returns {Resource<Cluster>} */
-export const cluster = () => watch("v1/cluster", paces.health);
+export const cluster = () => watch("v1/cluster?probe=true", paces.health);
 
 /** @returns {Resource<Kafka>} */
 export const kafka = () => watch("v1/kafka", paces.health);

@@ -2,6 +2,7 @@
 
 /** @import { AttentionItem } from "./types.js" */
 import * as api from "./api.js";
+import { command } from "./command.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
 import { groupLink } from "./route.js";
@@ -21,7 +22,7 @@ export function attentionCard() {
     !calm && h("div.attention", {},
       unknown.map((reason) => notice("warn", title, name(reason))),
       items.length > 0 && paged("problems", items, (item) => item.group, (page) => h("ul", {}, page.map(entry)), pageSize),
-      omitted > 0 && h("p.muted", {}, `There are ${number(omitted)} more: see coordinatord status.`)));
+      omitted > 0 && h("p.muted", {}, `There are ${number(omitted)} more:`, command("coordinatord status"))));
 }
 
 /** @param {AttentionItem} item */
@@ -29,13 +30,5 @@ function entry({ group, problem, detail, next }) {
   return h("li", { "data-key": `${problem} ${group}` },
     h("a.clamp", { href: groupLink(group) }, badge(urgent.has(problem) ? "bad" : "warn", problem.replaceAll("_", " ")), " ", name(group)),
     h("p", {}, name(detail)),
-    h("code", {}, next + daemonFlag()));
-}
-
-/** The page's own address may be that of a proxy, so the commands name the daemon as its clients do. */
-function daemonFlag() {
-  const cluster = api.cluster().data;
-  const address = cluster?.nodes.find((node) => node.id === cluster.node_id)?.bootstrap;
-  if (!address) return "";
-  return ` --daemon ${/^[\w.:-]+$/.test(address) ? address : `'${address.replaceAll("'", "'\\''")}'`}`;
+    command(next));
 }

@@ -3,9 +3,10 @@
 /** @import { Int64, KeyRange, Partition, Stall } from "./types.js" */
 import { colorOf } from "./colors.js";
 import { h } from "./dom.js";
-import { count, number, ownerName, partitionName, slots } from "./format.js";
+import { count, number, partitionName, slots } from "./format.js";
 import { hasStall, stepsIn } from "./frontier.js";
 import { lagAge, lagRecords } from "./lag.js";
+import { ownerName } from "./owners.js";
 import { name } from "./widgets.js";
 
 const allSlots = 2 ** 32;

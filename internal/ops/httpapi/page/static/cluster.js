@@ -4,7 +4,7 @@
 import * as api from "./api.js";
 import { h } from "./dom.js";
 import { count, runs } from "./format.js";
-import { badge, card, facts, heading, loaded, name, table, tiles } from "./widgets.js";
+import { badge, card, facts, heading, loaded, name, notice, table, tiles } from "./widgets.js";
 
 /** @returns {[string, string, string]} */
 export function leaderTile() {
@@ -18,20 +18,29 @@ export function kafkaTile() {
   return kafka ? ["Kafka", count(kafka.brokers.length, "broker"), kafka.reachable ? "reachable" : "unreachable"] : ["Kafka", "–", ""];
 }
 
+/** The alert on every screen while a node is missing. @param {Cluster | undefined} cluster */
+export function nodesAlert(cluster) {
+  const faults = (cluster?.nodes ?? []).flatMap((node) => (node.down ? `Node ${node.id} is down.` : node.voteless ? `Node ${node.id} has lost its vote.` : []));
+  const quorum = cluster?.quorum;
+  const endangered = quorum && quorum.available < quorum.voters && quorum.available <= quorum.majority;
+  return faults.length > 0 && notice(endangered ? "bad" : "warn", faults.join(" "), quorum?.outlook);
+}
+
 export function clusterScreen() {
   return [heading("Cluster"), ...loaded(api.cluster(), (cluster) => [
     tiles([
-      ["Nodes", String(cluster.nodes.length), count(cluster.nodes.filter((node) => node.voter).length, "voter")],
+      ["Nodes", String(cluster.nodes.length), nodesNote(cluster)],
       ["This daemon", `Node ${cluster.node_id}`, location.host],
       leaderTile(),
       kafkaTile(),
     ]),
-    card("Nodes", h("p.muted", {}, "To see which nodes answer, run ", h("code", {}, "coordinatord cluster members")),
+    card("Nodes", !nodesAlert(cluster) && h("p.muted", {}, cluster.quorum?.outlook),
       table(cluster.nodes, (node) => String(node.id), [
         ["Node", (node) => `Node ${node.id}${node.rack ? ` (${node.rack})` : ""}`, "wide"],
-        ["Role", (node) => [role(cluster, node), " ", node.draining && badge("warn", "draining")]],
+        ["Role", (node) => role(cluster, node)],
+        ["State", state],
         ["Client address", (node) => h("code", {}, node.bootstrap || "–")],
-        ["Raft address", (node) => h("code", {}, node.raft || "–")],
+        ["Raft address", (node) => (cluster.standalone ? "none without a cluster" : h("code", {}, node.raft || "–"))],
         ["Advertised for brokers", (node) => (cluster.nodes.length === 1 ? "all" : runs(node.brokers ?? []) || "none")],
       ])),
     card("Kafka", false, loaded(api.kafka(), (kafka) => [h("div.body", {}, facts({
@@ -45,4 +54,17 @@ export function clusterScreen() {
 /** @param {Cluster} cluster @param {ClusterNode} node */
 function role(cluster, node) {
   return node.id === cluster.leader_id ? badge("info", "leader") : badge("plain", node.voter ? "voter" : node.data ? "data" : "non-voter");
+}
+
+/** @param {ClusterNode} node */
+function state(node) {
+  if (node.down) return [badge("bad", "down"), node.refused && h("p.muted", {}, name(node.refused))];
+  if (node.voteless) return [badge("bad", "no vote"), h("p.muted", {}, "It has lost its data directory. Remove it from the cluster, and add it again.")];
+  return node.draining ? badge("warn", "draining") : badge("good", "up");
+}
+
+/** @param {Cluster} cluster */
+function nodesNote({ nodes }) {
+  const down = nodes.filter((node) => node.down).length;
+  return [count(nodes.filter((node) => node.voter).length, "voter"), " ", down > 0 && badge("bad", `${down} down`)];
 }

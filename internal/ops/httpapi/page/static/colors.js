@@ -2,7 +2,7 @@
 
 /** @import { Owner } from "./types.js" */
 import { h } from "./dom.js";
-import { ownerName } from "./format.js";
+import { ownerName } from "./owners.js";
 import { name } from "./widgets.js";
 
 const hues = [258, 172, 75, 305, 215, 128, 345, 100, 282, 150]; // of OKLCH; red is kept for what is stuck

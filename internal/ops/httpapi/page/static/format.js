@@ -1,4 +1,4 @@
-/** @import { Int64, Owner } from "./types.js" */
+/** @import { Int64 } from "./types.js" */
 
 const digits = new Intl.NumberFormat("en");
 
@@ -16,9 +16,6 @@ export const slots = ({ lo, hi }) => (lo === hi ? slot(lo) : `${slot(lo)}–${sl
 
 /** @param {{ topic: string, partition: number }} p */
 export const partitionName = (p) => `${p.topic}-${p.partition}`;
-
-/** A plain member has no worker id, and a free range has no owner. @param {Owner} owner */
-export const ownerName = (owner) => owner.worker || owner.member_id || "nobody";
 
 /** Shows the UTC timestamps in a range's reason in the reader's time zone. @param {string} text */
 export function reason(text) {

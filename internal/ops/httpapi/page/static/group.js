@@ -10,6 +10,7 @@ import { homeBadges, homeNote } from "./home.js";
 import { scalingBadge, scalingNote } from "./scaling.js";
 import { optionsCard, orderHeader, pauseBadge, pauseNotice } from "./steering.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
+import { noteMembers, ownerHost } from "./owners.js";
 import { parkedCard, stuckNotices } from "./parked.js";
 import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
@@ -21,6 +22,7 @@ import { badge, card, choice, filterField, heading, loaded, name, notice, paged,
 export function groupScreen() {
   const resource = api.group(param("name"), paces.detail);
   const { data, time = 0 } = resource;
+  noteMembers(data?.members ?? []);
   assignColors(data?.shared?.workers ?? []);
   return [
     heading(name(param("name")), data && stateBadge(data.state), pauseBadge(data?.pause), kindBadge(data), scalingBadge(data?.scaling), ...homeBadges(data ?? {})),
@@ -59,10 +61,11 @@ export function topicsOf(group) {
 function summary(group) {
   const { members, shared, lanes } = group;
   const silent = members.filter((member) => member.silent).length;
-  const useful = lanes?.useful_consumers ? `, up to ${number(lanes.useful_consumers)} of use` : "";
+  const generation = group.generation >= 0 && `${group.consumer || group.streams ? "epoch" : "generation"} ${group.generation}`;
+  const useful = lanes?.useful_consumers ? h("span", { title: lanes.useful_reason }, `more than ${number(lanes.useful_consumers)} would not help`) : false;
   return tiles([
     lagTile(group),
-    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : group.generation >= 0 && `${group.consumer || group.streams ? "epoch" : "generation"} ${group.generation}${useful}`],
+    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : useful || generation],
     lanes ? ["Lanes", number(lanes.lanes), lanes.lanes ? `in ${count(lanes.split_partitions, "partition")}` : "no partition is split"]
       : shared ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
       : group.streams ? tasksTile(group)
@@ -101,7 +104,7 @@ function membersCard(group, now) {
       m.instance_id && h("p.muted", {}, "instance ", name(m.instance_id)),
       m.consumer?.regex && h("p.muted.clamp", {}, "regex ", name(m.consumer.regex)),
     ], "wide"],
-    ["Host", (m) => m.host.replace(/^\//, "")],
+    ["Host", ownerHost],
     ["Last heard", (m) => m.last_heard && [`${duration(now - Date.parse(m.last_heard))} ago `, m.silent && badge("warn", "silent")]],
     ["Assignment", (m) => [
       ...m.assignment.map((held) => h("p", {}, name(held.topic), ": ", runs(held.partitions ?? []), lanesOf(m, held.topic))),

@@ -2,7 +2,7 @@
 
 /** @import { Child } from "./dom.js" */
 import * as api from "./api.js";
-import { clusterScreen } from "./cluster.js";
+import { clusterScreen, nodesAlert } from "./cluster.js";
 import { h, patch } from "./dom.js";
 import { moment } from "./format.js";
 import { groupScreen } from "./group.js";
@@ -65,8 +65,11 @@ function health() {
     return [badge("bad", "Disconnected"), notice("bad", title, age + (poll.isPaused() ? "Resume to try again." : "The page keeps trying."))];
   }
   if (!readiness) return [badge("plain", "Connecting")];
+  const missing = nodesAlert(cluster.data);
+  const serving = missing ? badge("warn", "Degraded") : badge("good", "Live");
   return [
-    poll.isPaused() ? badge("warn", "Paused") : readiness.ready ? badge("good", "Live") : badge("bad", "Not ready"),
+    poll.isPaused() ? badge("warn", "Paused") : readiness.ready ? serving : badge("bad", "Not ready"),
+    missing,
     !readiness.ready && notice("bad", "The daemon is not ready:", readiness.reasons.join("; ")),
     kafka?.error && notice("warn", "Kafka does not answer:", kafka.error),
     kafka?.problem && notice("warn", "Clients cannot reach all brokers:", kafka.problem),

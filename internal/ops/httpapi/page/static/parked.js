@@ -1,19 +1,24 @@
 // Parked keys, a running probe and stalled offsets. HTTP has no ACLs, so it shows slots in place of keys.
 
 /** @import { Group, ParkedKey } from "./types.js" */
+import { groupCommand } from "./command.js";
 import { h } from "./dom.js";
 import { count, duration, number, partitionName } from "./format.js";
 import { badge, card, filterField, name, notice, paged, table } from "./widgets.js";
 
 /** @param {Group} group */
-export function stuckNotices({ parked, stalls, lanes }) {
+export function stuckNotices(group) {
+  const { parked, stalls, lanes } = group;
   const [stall, probe] = [stalls?.[0], lanes?.probe];
   const suspect = probe?.suspect ? ` It suspects ${partitionName(probe.suspect)} at offset ${probe.suspect.offset}.` : "";
   return [
-    parked && notice("warn", `${count(parked.length, "key")} parked.`, "Parked records are no part of the lag. They wait for coordinatord keys retry or keys skip."),
+    parked && notice("warn", `${count(parked.length, "key")} parked.`,
+      ["Parked records are no part of the lag. They wait until they are retried or skipped. To see their keys:", groupCommand("keys list", group)]),
     probe && notice("warn", "Probe:", name(`the daemon has been searching for a bad record for ${duration(1000 * probe.seconds)}.${suspect}`)),
-    stall && !probe && notice("warn", stall.uncommitted || stall.unread || stall.last_record ? "Possibly stalled:" : "Stalled:",
-      name(`${partitionName(stall)} has stood at offset ${stall.offset} for ${duration(1000 * stall.seconds)}${stall.unread ? `; ${stall.unread}.` : ". coordinatord groups describe names the commands that help."}`)),
+    stall && !probe && notice("warn", stall.uncommitted || stall.unread || stall.last_record ? "Possibly stalled:" : "Stalled:", [
+      name(`${partitionName(stall)} has stood at offset ${stall.offset} for ${duration(1000 * stall.seconds)}${stall.unread ? `; ${stall.unread}` : ""}.`),
+      ...(stall.unread ? [] : [" To see what helps:", groupCommand("groups describe", group)]),
+    ]),
   ];
 }
 

@@ -4,9 +4,10 @@
 import { chart, legend } from "./chart.js";
 import { ownerChip } from "./colors.js";
 import { h } from "./dom.js";
-import { count, duration, number, ownerName, partitionName, reason, slots } from "./format.js";
+import { count, duration, number, partitionName, reason, slots } from "./format.js";
 import { hasStall } from "./frontier.js";
 import { lagCell, lagRecords } from "./lag.js";
+import { ownerName } from "./owners.js";
 import { badge, card, facts, filterField, name, notice, paged, table } from "./widgets.js";
 
 const partitionsPerPage = 6;

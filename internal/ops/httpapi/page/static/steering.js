@@ -1,6 +1,7 @@
 // What an operator has chosen for a running group: its order, rate, policy for bad records, and pause.
 
 /** @import { Group, Lanes, Pause } from "./types.js" */
+import { groupCommand } from "./command.js";
 import { h } from "./dom.js";
 import { duration, number } from "./format.js";
 import { badge, card, facts, name, notice } from "./widgets.js";
@@ -11,12 +12,13 @@ export function pauseBadge(pause) {
 }
 
 /** @param {Group} group @param {number} now in Unix milliseconds */
-export function pauseNotice({ pause }, now) {
+export function pauseNotice(group, now) {
+  const { pause } = group;
   if (!pause) return undefined;
   const reason = pause.reason ? ` (${pause.reason})` : "";
   const wait = pause.waits_for ? ` It waits: ${pause.waits_for}.` : "";
-  const end = pause.until ? "It ends with the command that has set it." : "coordinatord groups resume ends it.";
-  return notice("warn", "Paused:", name(`for ${duration(now - Date.parse(pause.since))}${reason}.${wait} ${end}`));
+  const end = pause.until ? ["It ends with the command that has set it."] : ["To end it:", groupCommand("groups resume", group)];
+  return notice("warn", "Paused:", [name(`for ${duration(now - Date.parse(pause.since))}${reason}.${wait} `), ...end]);
 }
 
 /** The header by which a group orders, if it does. @param {Lanes | undefined} lanes */

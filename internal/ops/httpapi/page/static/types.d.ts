@@ -4,11 +4,12 @@
 export type Int64 = number | bigint;
 
 export interface Readiness { ready: boolean; reasons: string[] }
-export interface Cluster { node_id: Int64; leader_id: Int64; term: Int64; nodes: ClusterNode[] }
-export interface ClusterNode { id: Int64; raft: string; bootstrap: string; voter: boolean; brokers?: number[]; draining?: boolean; data?: boolean; rack?: string }
+export interface Cluster { node_id: Int64; leader_id: Int64; term: Int64; nodes: ClusterNode[]; standalone?: boolean; quorum?: Quorum; commands?: Commands }
+export interface Quorum { voters: number; available: number; majority: number; outlook: string }
+export interface Commands { flags: string; need_login?: boolean }
 export interface Kafka { cluster_id: string; reachable: boolean; brokers: number[]; error?: string; problem?: string }
 export interface View { view: string; topic: string; factor: number; partitions: number; topic_partitions: number; grown: boolean; listed: boolean; serves: boolean; problem?: string; warnings?: string[] }
-export interface ViewUse { view: string; readers: ({ group: string; members: number } & Lag)[]; readers_total: number; spread?: Spread; spread_error?: string }
+export interface ViewUse { view: string; readers: ({ group: string; members: number; subscribers?: number } & Lag)[]; readers_total: number; spread?: Spread; spread_error?: string }
 export interface Spread { records: Int64[]; estimated?: boolean }
 export interface Lag { lag_records?: Int64; lag_seconds?: number; lag_estimated?: boolean; lag_error?: string; parked_records?: Int64 }
 export interface LagPoint { time: string; records?: Int64; seconds?: number }
@@ -20,8 +21,23 @@ export interface AttentionItem { group: string; problem: string; detail: string;
 export interface Stall extends Position { lo: number; hi: number; seconds: number; uncommitted?: boolean; unread?: string; last_record?: boolean }
 export interface GroupsPage { offset: number; matching: number; total: number; states: Record<string, number>; next?: string; previous?: string }
 
+export interface ClusterNode {
+  id: Int64;
+  raft: string;
+  bootstrap: string;
+  voter: boolean;
+  down?: boolean;
+  voteless?: boolean;
+  refused?: string;
+  brokers?: number[];
+  draining?: boolean;
+  data?: boolean;
+  rack?: string;
+}
+
 export interface Group extends Lag, Home {
   group: string;
+  shell_name?: string;
   state: string;
   scaling?: Scaling;
   pause?: Pause;
@@ -86,6 +102,7 @@ export interface Lanes {
   split_partitions: number;
   lanes: number;
   useful_consumers?: number;
+  useful_reason?: string;
   notes?: string[];
   findings?: Finding[];
   probe?: Probe;
@@ -137,4 +154,5 @@ export interface Key {
   frontier: Int64;
   lag?: Int64;
   shared: boolean;
+  parked?: boolean;
 }

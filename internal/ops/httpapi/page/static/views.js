@@ -2,6 +2,7 @@
 
 /** @import { Spread, View, ViewUse } from "./types.js" */
 import * as api from "./api.js";
+import { command } from "./command.js";
 import { h } from "./dom.js";
 import { count, number } from "./format.js";
 import { lagCell } from "./lag.js";
@@ -13,10 +14,10 @@ const readersPerPage = 5;
 const maxBars = 128;
 
 export function viewsScreen() {
-  const example = h("code", {}, "coordinatord views create orders.x8 --of orders --factor 8");
+  const example = command("coordinatord views create orders.x8 --of orders --factor 8");
   return [heading("Views"), ...loaded(api.views(), ({ views }) => [
     views.length === 0
-      ? card("All views", false, empty("No views yet. A view presents a topic with more partitions: ", example))
+      ? card("All views", false, empty("No views yet. A view presents a topic with more partitions. For a topic named orders:", example))
       : card("All views", filterField("views"), paged("views", views, (view) => `${view.view} ${view.topic}`, (page) => page.map(viewBlock), viewsPerPage)),
   ])];
 }
@@ -43,7 +44,7 @@ function readers({ view, readers, readers_total }) {
     h("strong", {}, "Readers"),
     paged(`readers of ${view}`, readers, (reader) => reader.group, (page) => table(page, (reader) => reader.group, [
       ["Group", (reader) => h("a.clamp", { href: groupLink(reader.group) }, name(reader.group))],
-      ["Members", (reader) => number(reader.members), "num"],
+      ["Members", (reader) => number(reader.subscribers ?? reader.members), "num"],
       ["Lag", (reader) => lagCell(reader), "num"],
     ]), readersPerPage),
     readers_total > readers.length && h("p.muted", {}, `and ${count(readers_total - readers.length, "more group")}`));

@@ -5,9 +5,10 @@ import * as api from "./api.js";
 import { ownerChip } from "./colors.js";
 import { h } from "./dom.js";
 import { number, partitionName, reason, slot } from "./format.js";
+import { ownerHost } from "./owners.js";
 import { paces } from "./poll.js";
 import { param, route } from "./route.js";
-import { facts, loaded, name } from "./widgets.js";
+import { badge, facts, loaded, name } from "./widgets.js";
 
 /** The answer for the key in the URL, if there is one. The empty key is a key. */
 export function foundKey() {
@@ -32,7 +33,7 @@ export function whoisCard(topics, header) {
       h("label.key", {}, "Who has this key?", h("input", { type: "search", name: "key", value: param("key"), placeholder: header === undefined ? "Record key" : `Value of the header ${header}` })),
       select("Topic", "topic", topics),
       select("Encoding", "encoding", ["text", "hex"]),
-      h("label", {}, "Partition", h("input", { type: "number", min: 0, name: "partition", value: param("partition"), placeholder: "auto" })),
+      h("label", {}, "Partition or lane", h("input", { type: "number", min: 0, name: "partition", value: param("partition"), placeholder: "auto" })),
       h("button.primary", {}, "Find")),
     found && h("div.answer", {}, loaded(found, answer)),
     // Only the owner is announced: the offsets change at each refresh.
@@ -51,15 +52,16 @@ function answer(key) {
   return [
     facts({
       Owner: ownerChip(range),
+      Host: ownerHost(range),
       Partition: name(partitionName(key)),
       Lane: range.lane?.toString(),
       Slot: key.shared && h("code", {}, slot(key.slot)),
-      State: range.state,
+      State: key.parked ? badge("warn", "parked") : range.state,
       Lease: range.lease?.toString(),
       [key.shared ? "Frontier" : "Committed"]: number(key.frontier),
       "Offsets behind": number(key.lag),
       "Seen at offset": key.found_at !== undefined && number(key.found_at),
-      Reason: range.reason && name(reason(range.reason)),
+      Reason: !key.parked && range.reason && name(reason(range.reason)),
     }),
     key.not_found !== undefined && h("p.muted", {}, `The partition is the Java client's choice, because ${key.not_found}.`),
     key.also_in !== undefined && h("p.muted", {}, `The key is also in partition ${key.also_in.join(", ")}.`),
