@@ -51,7 +51,7 @@ func restoreSizes(app *scale.App, topics []kmsg.CreateTopicsRequestTopic) (chang
 	return changed
 }
 
-// announceChangelogs sends a [scale.Change] for each new changelog. Windows come first, so that a release that waits leaves no other trait.
+// announceChangelogs sends a [scale.Change] for each changelog that is new, or has new windows. Windows come first, so that a release that waits leaves no other trait.
 func (cn *Conn) announceChangelogs(clientID string, app *scale.App, req *kmsg.CreateTopicsRequest) error {
 	if cn.cfg.ScaleAdmin == nil || req.ValidateOnly {
 		return nil
@@ -62,7 +62,8 @@ func (cn *Conn) announceChangelogs(clientID string, app *scale.App, req *kmsg.Cr
 	var changes []*scale.Change
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if !app.IsNewChangelog(t.Topic) {
+		windowed := slices.ContainsFunc(t.Configs, windows)
+		if !app.IsNewChangelog(t.Topic) && (!windowed || !app.LacksWindows(t.Topic)) {
 			continue
 		}
 		// Any client can take an id in the scope. One that may not create the topic must not stop the application.
@@ -73,7 +74,7 @@ func (cn *Conn) announceChangelogs(clientID string, app *scale.App, req *kmsg.Cr
 			continue
 		}
 		switch c := (&scale.Change{Name: app.Name, Renew: true, Creates: t.Topic, Client: clientID}); {
-		case slices.ContainsFunc(t.Configs, windows):
+		case windowed:
 			c.Windows = t.Topic
 			changes = slices.Insert(changes, 0, c)
 		default:

@@ -72,7 +72,8 @@ func (g *Group) judge(r *resolution) {
 	if !r.app.Scaled() {
 		return
 	}
-	r.verdict = r.app.Judge(release.OfStreamsGroup(r.app, g.topology, g.sent), g.Leader.Durable.PartitionsOf)
+	partitions := g.Leader.Durable.PartitionsOf
+	r.verdict = r.app.Judge(release.OfStreamsGroup(r.app, g.topology, g.sent, partitions), partitions)
 	if r.verdict.Waiting == nil || r.unaccepted {
 		return
 	}
@@ -99,7 +100,7 @@ func (g *Group) describeStopped(s *scale.Group) {
 	if !app.Scaled() || app.Releases.Checked != nil || g.Image.Streams == nil {
 		return
 	}
-	if v := app.Judge(release.OfStreamsGroup(app, g.Image.Streams.Topology, nil), g.Leader.Durable.PartitionsOf); v.Added == nil {
+	if v := app.Judge(release.OfStreamsGroup(app, g.Image.Streams.Topology, nil, nil), g.Leader.Durable.PartitionsOf); v.Added == nil {
 		s.Release = &v
 	}
 }

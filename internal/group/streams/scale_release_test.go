@@ -44,7 +44,7 @@ func (w *world) admits() scale.Releases {
 func checkedWorld(t *testing.T) *world {
 	w := scaledWorld(t)
 	w.topic("u", 3, 2)
-	w.checks(release.OfStreamsGroup(w.record(), reads("t"), nil).Traits...)
+	w.checks(release.OfStreamsGroup(w.record(), reads("t"), nil, nil).Traits...)
 	return w
 }
 
@@ -279,5 +279,57 @@ func TestAGenerationWhoseChangelogsWereWithheldGetsNoTasks(t *testing.T) {
 		}
 		a.paused(a.join())
 		require.Contains(t, w.status().Withheld, "the windows of "+hourly)
+	}
+}
+
+func TestANewRepartitionTopicOfAClassicGroupWaitsIfItMayLieBeforeWindows(t *testing.T) {
+	for _, windows := range []bool{false, true} {
+		w := checkedWorld(t)
+		if windows {
+			w.checks(scale.Trait{Kind: scale.Windows, Name: hourly})
+		}
+		w.counts[regrouped] = 0
+		a := w.classic("a")
+		a.topics = []string{regrouped, "t"}
+		a.join()
+		require.Equal(t, windows, w.status().Waiting != nil)
+		app := w.record()
+		app.AcceptsLate = true
+		w.store(app, scale.Open)
+		require.Empty(t, w.status().Waiting)
+	}
+}
+
+func TestALaterStoreWithoutAChangelogWaitsIfItMayHaveWindows(t *testing.T) {
+	writer := chain("t", description.Node{Name: "sink", Role: description.Sink, Topics: []string{"words-repartition"}})
+	for kind, waits := range map[string]bool{"AGGREGATE": true, "TOTABLE": false} {
+		w := checkedWorld(t)
+		w.counts[regrouped] = 0
+		a := w.thread("a")
+		a.send(a.joining, with(regroups(regrouped)), describes(writer, chain("words-repartition", operator(kind, 3, "minutes"))))
+		require.Equal(t, waits, w.status().Waiting != nil, kind)
+	}
+}
+
+func TestKeysThatNewlyMeetInAStoreWait(t *testing.T) {
+	both := chain("t", operator("AGGREGATE", 1, "sums"))
+	both.Nodes[0].Topics = []string{"t", "u"}
+	for name, tt := range map[string]struct {
+		partitions int32
+		sub        description.Subtopology
+		waits      bool
+	}{
+		"two sources":        {2, both, true},
+		"one partition":      {1, chain("u", operator("AGGREGATE", 1, "sums")), true},
+		"several partitions": {2, chain("u", operator("AGGREGATE", 1, "sums")), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := scaledWorld(t)
+			w.topic("u", 3, tt.partitions)
+			w.checks(scale.Trait{Kind: scale.Reads, Name: "t"})
+			a := w.thread("a")
+			a.send(a.joining, with(reads("t", "u")), describes(tt.sub))
+			require.Equal(t, tt.waits, w.status().Waiting != nil)
+		})
 	}
 }

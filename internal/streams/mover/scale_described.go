@@ -13,6 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/streams/description"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/evidence"
+	"github.com/coordinatord/coordinatord/internal/streams/parts"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -143,18 +144,38 @@ func (s *Scaling) refuseUndescribed() error {
 		"If an earlier release has left these topics, add --assume-removed %s", strings.Join(names, ", "), list)
 }
 
-// refuseUnknown refuses what is not known to be safe in the sub-topologies that are to be divided.
+// refuseUnknown refuses what is not known to be safe in the sub-topologies that are to be divided. A store without a changelog can suffer
+// in a kept one too.
 func (s *Scaling) refuseUnknown() error {
 	var all []error
 	for i := range s.move.described.Subtopologies {
 		sub := &s.move.described.Subtopologies[i]
-		inputs := slices.DeleteFunc(sub.Inputs(), func(name string) bool { return s.layout.Of(name) == nil })
-		if len(inputs) > 0 && s.layout.Keeps(inputs[0]) {
-			continue
+		all = append(all, s.refuseHiddenWindows(sub))
+		switch part := s.partOf(sub); {
+		case part == nil:
+			all = append(all, s.refuseDivision(sub))
+		case part.Kept:
+			all = append(all, s.refusePause(sub))
+		default:
+			first := slices.IndexFunc(sub.Inputs(), func(name string) bool { return s.layout.Of(name) != nil })
+			all = append(all, unlessKept(s.refuseDivision(sub), sub.Inputs()[first]))
 		}
-		all = append(all, unlessKept(errors.Join(s.refuseProcessors(sub, sub.Unknown()), s.refuseUnlogged(sub), s.refuseOwnInputs(sub.Inputs())), inputs[:min(1, len(inputs))]...))
 	}
 	return errors.Join(all...)
+}
+
+// partOf returns nil if the layout lacks the sub-topology.
+func (s *Scaling) partOf(sub *description.Subtopology) *parts.Part {
+	for _, name := range sub.Inputs() {
+		if part := s.layout.Of(name); part != nil {
+			return part
+		}
+	}
+	return nil
+}
+
+func (s *Scaling) refuseDivision(sub *description.Subtopology) error {
+	return errors.Join(s.refuseProcessors(sub, sub.Unknown()), s.refuseUnlogged(sub), s.refuseOwnInputs(sub.Inputs()))
 }
 
 func (s *Scaling) refuseProcessors(sub *description.Subtopology, unknown []string) error {
@@ -166,31 +187,6 @@ func (s *Scaling) refuseProcessors(sub *description.Subtopology, unknown []strin
 	return missingWord("--per-key="+list, "the sub-topology %s has processors of the application's own, or with a name that hides their kind: %s. "+
 		"Each task would see only some of the keys, so a scan, a punctuator or a field that spans keys would give wrong results. "+
 		"If each is an operator of the DSL, or uses only the state of its record's key, add --per-key %s", sub.ID, strings.Join(names, ", "), list)
-}
-
-func (s *Scaling) refuseUnlogged(sub *description.Subtopology) error {
-	var all []error
-	for _, store := range sub.Stores() {
-		name, input := s.name+"-"+store+changelog, sub.MayRestoreFrom(store)
-		logged := s.details.Has(name)
-		if stored := s.move.topology; stored != nil {
-			_, logged = s.move.internals()[name]
-			if logged || input != "" && restoresFrom(stored, input) { // refuseTopology has that refusal
-				continue
-			}
-			input = ""
-		}
-		switch {
-		case logged:
-		case input != "":
-			all = append(all, fmt.Errorf("the store %s has no changelog, and its input %s may serve as one (topology.optimization), "+
-				"which cannot get tombstones for the entries that move", store, input))
-		case len(unvouched([]string{store}, s.request.Vouched.Lost)) > 0:
-			all = append(all, missingFlag("--accept-state-loss="+store, "the store %s has no changelog, so its entries cannot move: the new tasks would begin "+
-				"without them, and the old ones could keep them. Enable its logging, or add --accept-state-loss %[1]s if it is only a cache", store))
-		}
-	}
-	return errors.Join(all...)
 }
 
 // refuseOwnInputs asks about the partitioner of a source that the application writes. A partitioner chooses among real partitions, and the
@@ -249,26 +245,28 @@ func (s *Scaling) refuseLateWhileKept(t *Topic) error {
 // refuseLate refuses to divide the tasks whose records reach the windows of a store through a topic. That its tasks read such a topic does
 // not suffice, since each operator has its own time for late records.
 func (s *Scaling) refuseLate(t *Topic, remark string) error {
-	if s.request.AcceptLate {
+	through, writers := s.lateThrough(t.stem)
+	if through == "" || s.request.AcceptLate {
 		return nil
 	}
-	var through, writers []string
-	for _, topic := range s.move.described.Before(t.stem) {
+	return unlessKept(errLate(t.stem, through, remark), writers...)
+}
+
+// lateThrough returns a topic through which the records of divided tasks reach a store, or "", and an input of each part with such tasks.
+func (s *Scaling) lateThrough(store string) (through string, writers []string) {
+	for _, topic := range s.move.described.Before(store) {
 		for _, read := range s.move.described.Upstream(topic) {
 			p := s.layout.Of(read)
 			if p != nil && p.Kept {
 				continue
 			}
-			through = append(through, topic)
+			through = cmp.Or(through, topic)
 			if p != nil && !slices.Contains(writers, p.Inputs[0]) {
 				writers = append(writers, p.Inputs[0])
 			}
 		}
 	}
-	if through == nil {
-		return nil
-	}
-	return unlessKept(errLate(t.stem, through[0], remark), writers...)
+	return through, writers
 }
 
 func errLate(store, through, remark string) error {

@@ -123,6 +123,13 @@ func (s *Scaling) propose() (p proposal) {
 		}
 		keepFor(s.needsNewConsent)
 	}
+	if p.kept != nil {
+		for i := range s.move.described.Subtopologies {
+			if sub := &s.move.described.Subtopologies[i]; slices.Contains(p.kept, s.partOf(sub)) {
+				all.add(s.refusePause(sub))
+			}
+		}
+	}
 	all = slices.DeleteFunc(all, func(refusal error) bool {
 		needed, _ := s.keepsAgainst(refusal, nil)
 		return len(needed) > 0 && len(needed.Scaled(p.kept...)) == 0

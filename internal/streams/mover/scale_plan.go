@@ -146,6 +146,7 @@ func (s *Scaling) plan(ctx context.Context) error {
 	if denied == nil {
 		s.classifier = s.move.classifier(s.client, s.topics)
 		s.refusals.add(s.examine(ctx), s.validate(ctx), s.checkStarts(ctx), s.planBackup(ctx), s.refuseOldDisks(ctx))
+		s.wanted.Releases = s.scaledReleases()
 	}
 	return errors.Join(s.refusals...)
 }
@@ -275,13 +276,12 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 			m.Inputs = append(m.Inputs, Input{From: &view.View{Name: name, Topic: name, Partitions: in.Partitions, Factor: in.Factor(m.factor()), KeylessFirst: in.Ordered}})
 		}
 	}
-	stray := m.refuseStrayFlags(s.topics)
+	stray := m.refuseStrayFlags(slices.Concat(s.topics, s.declaredUnlogged()))
 	if err := s.chooseParts(); err != nil {
 		return errors.Join(stray, err)
 	}
 	s.refusals.add(stray, s.refuseUndescribed(), s.offerKeeps(errors.Join(s.refuseTopology(), s.refuseUnknown())))
 	s.sizeTopics()
-	s.wanted.Releases = s.scaledReleases()
 	return nil
 }
 

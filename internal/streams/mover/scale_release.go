@@ -32,6 +32,8 @@ type releaseCheck struct {
 	next    *scale.App // the record, with the sources that this command keeps
 	checked scale.Traits
 	passed  []scale.Trait // besides those of the description
+	// unwindowed are the changelogs whose settings show no windows. An earlier check may have allowed for some, before they existed.
+	unwindowed []string
 }
 
 // scaledReleases returns what the record knows of releases after a scaling, which has checked all of the present one.
@@ -41,25 +43,47 @@ func (s *Scaling) scaledReleases() scale.Releases {
 	}
 	d := s.move.described
 	traits := release.OfDescription(s.name, d)
+	topics := slices.Concat(s.topics, s.kept)
+	var remaining []string // the stores that may keep their entries
 	for i := range d.Subtopologies {
-		for _, store := range d.Subtopologies[i].Stores() {
-			traits = traits.With(release.WindowsOf(s.name, release.Changelog(s.name, store), d.Subtopologies[i].Inputs()))
+		sub := &d.Subtopologies[i]
+		for _, store := range sub.Stores() {
+			if t := find(topics, release.Changelog(s.name, store)); t != nil && t.showsWindows() {
+				traits = traits.With(release.WindowsOf(s.name, t.Name, sub.Inputs()))
+			}
+		}
+		for _, store := range s.unlogged(sub) {
+			if sub.MayHaveWindows(store) {
+				traits = traits.With(release.Hidden(d, store))
+			}
+		}
+		if part := s.partOf(sub); part != nil && part.Kept {
+			remaining = append(remaining, sub.Stores()...)
+		} else {
+			remaining = append(remaining, unvouched(sub.Stores(), s.request.Vouched.Lost)...)
 		}
 	}
 	if s.move.topology != nil {
-		traits = traits.With(release.OfStreamsGroup(s.wanted, s.move.topology, nil).Traits...)
+		traits = traits.With(release.OfStreamsGroup(s.wanted, s.move.topology, nil, nil).Traits...)
 	}
 	if s.App != nil { // keep leaves such a store in tasks that are divided already
 		traits = traits.With(s.App.Releases.Checked.Where(func(t scale.Trait) bool {
-			return t.Kind == scale.Forgets && slices.Contains(unvouched(d.Stores(), s.request.Vouched.Lost), t.Name)
+			return t.Kind == scale.Forgets && slices.Contains(remaining, t.Name)
 		})...)
 	}
 	return scale.Releases{Checked: traits, Described: true}
 }
 
+// showsWindows reports whether the daemons would take a changelog for that of windows, if the application created it again.
+func (t *Topic) showsWindows() bool {
+	return t.settings.deleted || t.compactionLag() > 0 || t.Kind == Window || t.Kind == Session
+}
+
 // checkRelease sets the traits of the wanted record, or the refusals. inputs are those that the record is to have.
 func (s *Scaling) checkRelease(ctx context.Context, inputs []scale.Input) error {
-	waiting := s.Waiting.Where(func(t scale.Trait) bool { return t.Kind != scale.Windows || !s.request.AcceptLate })
+	waiting := s.Waiting.Where(func(t scale.Trait) bool {
+		return t.Kind != scale.Windows && t.Kind != scale.Hides || !s.request.AcceptLate
+	})
 	if s.request.Description == nil && waiting == nil {
 		return nil
 	}
@@ -89,8 +113,9 @@ func (s *Scaling) checkRelease(ctx context.Context, inputs []scale.Input) error 
 		s.refusals.add(fmt.Errorf("the description lacks what the waiting release adds: %s. Take it from an instance of that release, and add --topology FILE", waiting))
 	}
 	r := s.App.Releases.Checking(traits)
-	r.Described = true
-	r.Unchecked = r.Unchecked.Beyond(traits).Where(func(t scale.Trait) bool { return len(unvouched([]string{t.Name}, s.request.Vouched.Removed)) > 0 })
+	possible := func(t scale.Trait) bool { return t.Kind != scale.Windows || !slices.Contains(c.unwindowed, t.Name) }
+	r.Checked, r.Described = r.Checked.Where(possible), true
+	r.Unchecked = r.Unchecked.Beyond(traits).Where(possible).Where(func(t scale.Trait) bool { return len(unvouched([]string{t.Name}, s.request.Vouched.Removed)) > 0 })
 	s.wanted.Releases = r
 	return errors.Join(s.refusals...)
 }
@@ -139,7 +164,7 @@ func (c *releaseCheck) examine(ctx context.Context) (err error) {
 		}
 		c.refusals.add(c.refuseProcessors(sub, slices.DeleteFunc(sub.Unknown(), isKnown)), c.refuseOwnInputs(slices.DeleteFunc(sub.Inputs(), isWritten)))
 		for _, store := range sub.Stores() {
-			if err := c.examineJoin(ctx, sub, store); err != nil {
+			if err := c.examineKeys(ctx, sub, store); err != nil {
 				return err
 			}
 		}
@@ -168,33 +193,43 @@ func (c *releaseCheck) refuseUneven(sub *description.Subtopology) error {
 }
 
 // examineWindows asks about each new store that gets the records of multiplied tasks through a topic. Only its changelog shows whether it has
-// windows. A false declaration does no harm, since the daemons see that changelog before it is created.
+// windows. The daemons see that changelog before it is created, and hold the release unless the record has its windows. So a false
+// declaration does harm only if the store has no changelog, and an old store that gets windows is found only when its release waits.
 func (c *releaseCheck) examineWindows(ctx context.Context, sub *description.Subtopology) error {
 	d := c.move.described
 	isNew := func(topic string) bool { return !c.checked.Covers(scale.Trait{Kind: scale.Reads, Name: topic}) }
 	for _, store := range sub.Stores() {
 		name := release.Changelog(c.name, store)
-		trait, through := release.WindowsOf(c.name, name, sub.Inputs()), release.LateThrough(c.next, d, store)
-		if c.checked.Covers(trait) && !slices.ContainsFunc(d.Before(store), isNew) {
+		trait, hidden, through := release.WindowsOf(c.name, name, sub.Inputs()), release.Hidden(d, store), release.LateThrough(c.next, d, store)
+		windowed, hides := c.Waiting.Covers(scale.Trait{Kind: scale.Windows, Name: name}), c.Waiting.Covers(hidden)
+		logged := c.details.Has(name) && !hides // otherwise an earlier release has left that changelog
+		known := !hides && (c.checked.Covers(trait) || !logged && c.checked.Covers(hidden))
+		if known && !windowed && !slices.ContainsFunc(d.Before(store), isNew) {
 			continue
 		}
 		harmless := through == "" || c.request.AcceptLate || c.App.AcceptsLate
-		windowed := slices.ContainsFunc(c.Waiting, func(t scale.Trait) bool { return t.Kind == scale.Windows && t.Name == name })
-		if !harmless && c.details.Has(name) {
+		if logged && !windowed {
 			log := []Topic{{Name: name}}
 			if err := retry(ctx, func() error { return configure(ctx, c.admin, log) }); err != nil {
 				return err
 			}
+			if !log[0].showsWindows() {
+				c.unwindowed = append(c.unwindowed, name)
+				continue
+			}
 			windowed = log[0].settings.deleted || log[0].compactionLag() >= additionalRetention
-			harmless = !windowed
+			harmless = harmless || !windowed
 		}
 		switch declared := c.move.Stores[store]; {
 		case harmless:
 			c.passed = append(c.passed, trait)
 		case windowed || declared != "" && declared != KeyValue:
 			c.refusals.add(c.orKeep(errLate(store, through, ""), d.Upstream(through)))
-		case declared == "" && sub.MayHaveWindows(store):
-			c.refusals.add(missingFlag("--store="+store+"=key-value", "the records of the new store %s come through %s, and a description does not show whether it has "+
+		case !sub.MayHaveWindows(store):
+		case declared == KeyValue:
+			c.passed = append(c.passed, hidden)
+		default:
+			c.refusals.add(missingWord("--store="+store+"=key-value", "the records of the new store %s come through %s, and a description does not show whether it has "+
 				"windows, which would drop records of a backlog as late. If it has none, add --store %[1]s=key-value, and otherwise --store %[1]s=window", store, through))
 		}
 	}
@@ -215,11 +250,15 @@ func (c *releaseCheck) orKeep(refusal error, topics []string) error {
 	return fmt.Errorf("%w. To leave those tasks as on Kafka, add %s", refusal, spoken(flags))
 }
 
-// examineJoin compares the keys that meet in a store. On Kafka, equal keys with different bytes have met only in a source of one partition,
+// examineKeys compares the keys that meet in a store. On Kafka, equal keys with different bytes have met only in a source of one partition,
 // or with another partitioner.
-func (c *releaseCheck) examineJoin(ctx context.Context, sub *description.Subtopology, store string) error {
+func (c *releaseCheck) examineKeys(ctx context.Context, sub *description.Subtopology, store string) error {
 	topics := c.move.described.Meeting(store)
-	if len(topics) < 2 || !c.move.described.Shared(store) || c.checked.Covers(scale.Trait{Kind: scale.Joins, Topics: topics}) {
+	known := scale.Trait{Kind: scale.Meets, Topics: topics}
+	if !c.checked.Covers(scale.Trait{Kind: scale.Meets}) { // the record has adopted a release of v0.5.0 without its description
+		known.Kind = scale.Joins
+	}
+	if c.checked.Covers(known) && !c.Waiting.Covers(scale.Trait{Kind: scale.Meets, Topics: topics}) {
 		return nil
 	}
 	var samples evidence.Samples
@@ -233,16 +272,22 @@ func (c *releaseCheck) examineJoin(ctx context.Context, sub *description.Subtopo
 		samples = append(samples, s)
 		if v.Partitions == 1 || len(s.Misplaced) > 0 {
 			doubtful = append(doubtful, name)
+			c.refusals.add(c.refuseMixed(s, sub))
 		}
 	}
-	if doubtful == nil {
+	if doubtful == nil || len(topics) < 2 {
 		return nil
 	}
-	if refusal := c.refuseKeys(samples); refusal != nil {
+	refusal := refuseRespeltInputs(samples)
+	left, right := c.classifier.disjoint(c.sourcesAmong(topics))
+	if refusal == nil && left != nil && c.move.described.Shared(store) { // the sources of an aggregation need no common key
+		refusal = errDisjoint(left, right)
+	}
+	if refusal != nil {
 		c.refusals.add(c.orKeep(refusal, sub.Inputs()))
 		return nil
 	}
-	if len(samples) == len(topics) && !slices.ContainsFunc(samples, func(s *evidence.Sample) bool { return len(s.Keys) < evidence.FewKeys }) {
+	if left == nil && len(samples) == len(topics) && !slices.ContainsFunc(samples, func(s *evidence.Sample) bool { return len(s.Keys) < evidence.FewKeys }) {
 		return nil // they have keys in common
 	}
 	for _, name := range doubtful {
@@ -253,20 +298,25 @@ func (c *releaseCheck) examineJoin(ctx context.Context, sub *description.Subtopo
 	return nil
 }
 
-// refuseKeys reports evidence against a join, which no flag overrules.
-func (c *releaseCheck) refuseKeys(samples evidence.Samples) error {
-	var names []string
+// refuseMixed asks about a source with one key in two forms. No store shows yet whether the application's serde takes them for equal.
+func (c *releaseCheck) refuseMixed(s *evidence.Sample, sub *description.Subtopology) error {
+	one, other, found := s.Sketch.Mixed()
+	if !found || c.request.Inputs[s.Topic] != "" {
+		return nil
+	}
+	return c.orKeep(missingWord("--input="+s.Topic+"=resize", "the input %s has equal keys with different bytes, such as %#q and %#q, which would reach a new store in "+
+		"different tasks. Put a repartition() behind that source. Only if the application's key serde tells them apart, add --input %[1]s=resize", s.Topic, one, other), sub.Inputs())
+}
+
+// refuseRespeltInputs reports evidence that no flag overrules.
+func refuseRespeltInputs(samples evidence.Samples) error {
 	for _, left := range samples {
-		names = append(names, left.Topic)
 		for _, right := range samples {
 			if ofRight, ofLeft, found := left.Sketch.Respelt(&right.Sketch); found && left != right {
-				return fmt.Errorf("the joined inputs %s and %s have equal keys with different bytes, such as %#q and %#q, which would go to different tasks. "+
+				return fmt.Errorf("the inputs %s and %s meet in a store, and have equal keys with different bytes, such as %#q and %#q, which would go to different tasks. "+
 					"Put a repartition() behind the one whose producers do not write the bytes of the application's key serde", left.Topic, right.Topic, ofLeft, ofRight)
 			}
 		}
-	}
-	if left, right := c.classifier.disjoint(names); left != nil {
-		return errDisjoint(left, right)
 	}
 	return nil
 }
@@ -276,7 +326,7 @@ func (c *releaseCheck) askForKeys(source string, joined []string) error {
 	if c.move.topology == nil && slices.ContainsFunc(joined, fkjoin.IsRepartitionTopic) {
 		conditions += ", and the join is an inner one or Kafka Streams is 4.1 or later (KAFKA-18713)"
 	}
-	return missingWord("--input="+source+"=resize", "no keys show yet whether the records of %s would reach the tasks of their partners in the join of %s. "+
+	return missingWord("--input="+source+"=resize", "no keys show yet whether the records of %s would reach the tasks of their partners in the join or merge of %s. "+
 		"If %s, add --input %[1]s=resize", source, strings.Join(joined, " and "), conditions)
 }
 
@@ -287,7 +337,8 @@ func (s *Scaling) reportRelease() *ReleaseReport {
 	}
 	r := &ReleaseReport{Additions: []string{}}
 	for _, t := range s.additions {
-		if t.Kind != scale.Merges || !s.additions.Covers(scale.Trait{Kind: scale.Joins, Topics: t.Topics}) {
+		joined := s.additions.Covers(scale.Trait{Kind: scale.Joins, Topics: t.Topics})
+		if repeats := t.Kind == scale.Merges && joined || t.Kind == scale.Meets && (joined || len(t.Topics) < 2); !repeats {
 			r.Additions = append(r.Additions, t.String())
 		}
 	}

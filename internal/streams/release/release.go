@@ -1,8 +1,8 @@
 // Package release derives the traits of a Kafka Streams release from what each protocol shows of it, and says which of them are risky in
 // an application that is scaled. See [scale.App.Judge] for what follows from them.
 //
-// Some additions are never risky. A new store begins empty in each task, with or without a changelog, and a new repartition topic has a real
-// partition for each task.
+// A new store begins empty in each task, with or without a changelog, and a new repartition topic has a real partition for each task. So
+// these are risky only by the records that reach them: equal keys with different bytes, or a backlog that windows take for late.
 package release
 
 import (
@@ -46,7 +46,8 @@ func sorted(names []string) []string { return slices.Sorted(slices.Values(names)
 func Changelog(app, store string) string { return app + "-" + store + "-changelog" }
 
 // OfStreamsGroup returns the release of a streams group. sent has the descriptions of its members, with nil for one that sends none.
-func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.Description) scale.Release {
+// partitions returns the real size of a topic, and may be nil without descriptions.
+func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.Description, partitions func(topic string) int32) scale.Release {
 	var c collector
 	var described []*description.Description
 	inputs, topics := t.Inputs(), t.Topics()
@@ -65,6 +66,7 @@ func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.De
 			for _, trait := range ofNodes(app.Name, d, &d.Subtopologies[i]) {
 				c.add(trait, !app.KeepsWhole(trait.Topics))
 			}
+			c.stores(app, d, &d.Subtopologies[i], topics, partitions)
 			c.all = append(c.all, Unlogged(app, &d.Subtopologies[i], func(topic string) bool { return slices.Contains(topics, topic) })...)
 		}
 	}
@@ -95,6 +97,27 @@ func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.De
 	r := c.release()
 	r.Described = complete
 	return r
+}
+
+// stores adds what only a description shows of the stores of a sub-topology. topics are those of the topology.
+func (c *collector) stores(app *scale.App, d *description.Description, sub *description.Subtopology, topics []string, partitions func(string) int32) {
+	for _, store := range sub.Stores() {
+		meeting := d.Meeting(store)
+		// The application writes a repartition topic with its own serde. In a source with several partitions, Kafka parts different bytes too.
+		mayDiffer := func(topic string) bool {
+			return !scale.IsRepartitionTopic(app.Name, topic) && (len(meeting) > 1 || partitions(topic) == 1)
+		}
+		c.add(scale.Trait{Kind: scale.Meets, Topics: meeting}, slices.ContainsFunc(meeting, mayDiffer) && !app.KeepsWhole(sub.Inputs()))
+		if sub.MayHaveWindows(store) && !slices.Contains(topics, Changelog(app.Name, store)) {
+			c.add(Hidden(d, store), LateThrough(app, d, store) != "" && !app.AcceptsLate)
+		}
+	}
+}
+
+// Hidden returns the trait of a store that may have windows, and has no changelog to show them.
+func Hidden(d *description.Description, store string) scale.Trait {
+	topics := slices.DeleteFunc(d.Before(store), func(topic string) bool { return len(d.Upstream(topic)) == 0 })
+	return scale.Trait{Kind: scale.Hides, Name: store, Topics: slices.Concat(topics)}
 }
 
 func storeOf(app string, d *description.Description, changelog string) string {
@@ -131,12 +154,14 @@ func WindowsOf(app, changelog string, inputs []string) scale.Trait {
 // partitions returns the real size of a topic.
 func OfClassicGroup(app *scale.App, subscribed []string, assigned [][]string, partitions func(topic string) int32) scale.Release {
 	var c collector
+	// Nothing shows which tasks have the windows, and old ones create no changelog.
+	mayPrecedeWindows := app.ProtectsWindows() && slices.ContainsFunc(subscribed, app.Multiplies)
 	for _, name := range subscribed {
 		// A group leader that joins a kept input with a divided one fails before its assignment could show that.
 		mayJoinKept := app.Input(name) == nil && !scale.IsRepartitionTopic(app.Name, name) && slices.ContainsFunc(app.Inputs, func(in scale.Input) bool {
 			return in.Kept == 1 && !in.Retired && in.Partitions == partitions(name)
 		})
-		c.add(scale.Trait{Kind: scale.Reads, Name: name}, mayJoinKept || fkjoin.IsRepartitionTopic(name) && scale.IsRepartitionTopic(app.Name, name))
+		c.add(scale.Trait{Kind: scale.Reads, Name: name}, mayJoinKept || scale.IsRepartitionTopic(app.Name, name) && (fkjoin.IsRepartitionTopic(name) || mayPrecedeWindows))
 	}
 	for _, inputs := range assigned {
 		c.reads(inputs, !app.KeepsWhole(inputs))
@@ -155,12 +180,33 @@ func OfDescription(app string, d *description.Description) scale.Traits {
 		c.all = append(c.all, ofNodes(app, d, sub)...)
 		for _, store := range sub.Stores() {
 			c.add(scale.Trait{Kind: scale.Stores, Name: Changelog(app, store)}, false)
+			c.add(scale.Trait{Kind: scale.Meets, Topics: d.Meeting(store)}, false)
 		}
-		if len(sub.Inputs()) > 1 && slices.ContainsFunc(sub.Stores(), d.Shared) {
-			c.add(scale.Trait{Kind: scale.Joins, Topics: sub.Inputs()}, false)
+		for _, topics := range joins(d, sub) {
+			c.add(scale.Trait{Kind: scale.Joins, Topics: topics}, false)
 		}
 	}
 	return c.release().Traits
+}
+
+// joins returns the topics of a sub-topology's joins. Joins with a common topic form one group, as in the topology of a streams group.
+func joins(d *description.Description, sub *description.Subtopology) (groups [][]string) {
+	for _, store := range sub.Stores() {
+		group := d.Meeting(store)
+		if len(group) < 2 || !d.Shared(store) {
+			continue
+		}
+		var apart [][]string
+		for _, other := range groups {
+			if slices.ContainsFunc(other, func(topic string) bool { return slices.Contains(group, topic) }) {
+				group = slices.Compact(sorted(slices.Concat(group, other)))
+			} else {
+				apart = append(apart, other)
+			}
+		}
+		groups = slices.Concat(apart, [][]string{group})
+	}
+	return groups
 }
 
 // Unlogged returns the stores without a changelog that a release adds to a sub-topology with divided tasks. They work, but an undo cannot

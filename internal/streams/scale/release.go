@@ -100,7 +100,8 @@ func (a *App) Admit(v Verdict) Releases {
 	if v.Partial {
 		return r
 	}
-	r.Unchecked = r.Unchecked.Where(func(t Trait) bool { return v.Traits.Covers(t) || v.Classic && t.Kind == Stores }) // the others were rolled back
+	unseen := func(t Trait) bool { return v.Classic && (t.Kind == Stores || t.Kind == Windows) }
+	r.Unchecked = r.Unchecked.Where(func(t Trait) bool { return v.Traits.Covers(t) || unseen(t) }) // the others were rolled back
 	traits := v.Traits.Beyond(r.Unchecked)
 	for _, t := range traits {
 		if r.Checked == nil && v.Classic && t.Kind == Merges { // the streams protocol may show it as a join later

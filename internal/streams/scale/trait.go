@@ -23,6 +23,8 @@ const (
 	Runs                         // Name stands for a processor of an unknown kind, whose tasks read the Topics
 	Writes                       // the application writes its source Name, whose tasks read the Topics
 	Forgets                      // Name is a store that a release has added to divided tasks, and that had no changelog then
+	Meets                        // the keys of the Topics meet in a store, even if that is only one topic
+	Hides                        // Name is a store without a changelog that would show windows, and its records come through the own Topics
 )
 
 // A Trait is one thing that a release does, and that can matter once its tasks are divided.
@@ -54,6 +56,10 @@ func (t Trait) String() string {
 		return "a sink to its own input " + t.Name
 	case Forgets:
 		return "the store " + t.Name + " without a changelog"
+	case Meets:
+		return "a store for the keys of " + strings.Join(t.Topics, " and ")
+	case Hides:
+		return "the store " + t.Name + " with perhaps windows and no changelog"
 	}
 	return "something unknown"
 }
@@ -151,6 +157,6 @@ func (ts Traits) size() (bytes int) {
 func (ts Traits) valid() bool {
 	illegal := func(topic string) bool { return !topicname.Legal(topic) }
 	return ts.size() <= maxTraitBytes && ts.Equal(ts.With()) && !slices.ContainsFunc(ts, func(t Trait) bool {
-		return t.Kind < Reads || t.Kind > Forgets || slices.ContainsFunc(t.Topics, illegal)
+		return t.Kind < Reads || t.Kind > Hides || slices.ContainsFunc(t.Topics, illegal)
 	})
 }

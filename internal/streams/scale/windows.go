@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"slices"
 	"strings"
 )
 
@@ -14,14 +15,30 @@ func KeepsWindows(key, value string) bool {
 	return key == "cleanup.policy" && strings.Contains(value, "delete") || key == "min.compaction.lag.ms" && value != "0"
 }
 
-// IsNewChangelog reports whether a topic is a changelog of the application, which may be nil, that its last scaling has not seen.
-func (a *App) IsNewChangelog(topic string) bool {
-	return a.Scaled() && IsInternalTopic(a.Name, topic) && !HasRepartitionSuffix(topic) && a.Changelog(topic) == nil
+// HasChangelogName reports whether a topic has the name of a changelog of the application, which may be nil, and that is scaled.
+func (a *App) HasChangelogName(topic string) bool {
+	return a.Scaled() && IsInternalTopic(a.Name, topic) && !HasRepartitionSuffix(topic)
 }
 
-// LacksWindows reports whether neither a check nor a consent covers the windows of a changelog.
+// IsNewChangelog reports whether a topic is a changelog of the application, which may be nil, that its last scaling has not seen.
+func (a *App) IsNewChangelog(topic string) bool {
+	return a.HasChangelogName(topic) && a.Changelog(topic) == nil
+}
+
+// LacksWindows reports whether neither a check nor a consent covers the windows of a changelog. After a reset, a release can give windows
+// to a changelog that the scaling has seen without. Only a record of v0.5.0 does not say which had them.
 func (a *App) LacksWindows(changelog string) bool {
-	return a.IsNewChangelog(changelog) && !a.AcceptsLate && !a.Releases.Checked.Covers(Trait{Kind: Windows, Name: changelog})
+	if a.Releases.Checked == nil {
+		return a.IsNewChangelog(changelog) && !a.AcceptsLate
+	}
+	return a.HasChangelogName(changelog) && !a.AcceptsLate && !a.Releases.Checked.Covers(Trait{Kind: Windows, Name: changelog})
+}
+
+// ProtectsWindows reports whether the application may have windows that a new repartition topic must not precede unchecked.
+// A store that hides its windows behind such a topic already is declared to have none.
+func (a *App) ProtectsWindows() bool {
+	windows := func(t Trait) bool { return t.Kind == Windows || t.Kind == Hides && len(t.Topics) == 0 }
+	return !a.AcceptsLate && (slices.ContainsFunc(a.Releases.Checked, windows) || slices.ContainsFunc(a.Releases.Unchecked, windows))
 }
 
 // RefusedWindows returns the windows of [App.Refused], until they are checked.

@@ -42,6 +42,8 @@ type Cluster interface {
 	TopicGone(ctx context.Context, id [16]byte) (bool, error)
 	// InternalTopics lists an application's changelogs and repartition topics in Kafka. For a classic group it may list too many.
 	InternalTopics(ctx context.Context, status *scale.Status) ([]string, error)
+	// Windowed returns those of some changelogs that have the settings of windows, or whose settings the daemon cannot read.
+	Windowed(ctx context.Context, changelogs []string) []string
 	// Starts asks every daemon about the input [scale.Query.OffsetsOf].
 	Starts(ctx context.Context, q scale.Query) (scale.Starts, error)
 }

@@ -29,6 +29,7 @@ type world struct {
 	outdated      bool // a daemon is of v0.5.0
 	acknowledged  uint64
 	internal      []string
+	windowed      []string
 }
 
 func (w *world) with(f func()) {
@@ -92,6 +93,11 @@ func (w *world) StoresReleases() (stores bool) {
 func (*world) CheckScale(context.Context, *scale.App) error  { return nil }
 func (*world) Claim(context.Context, string, bool) error     { return nil }
 func (*world) CheckAccess(context.Context, *scale.App) error { return nil }
+
+func (w *world) Windowed(context.Context, []string) (topics []string) {
+	w.with(func() { topics = w.windowed })
+	return topics
+}
 
 func (w *world) TopicGone(context.Context, [16]byte) (gone bool, _ error) {
 	w.with(func() { gone = w.gone })

@@ -32,11 +32,16 @@ func (d *Driver) admitRelease(ctx context.Context, status *scale.Status) (bool, 
 
 // existingStores returns the traits of the changelogs that a classic application has got under v0.5.0. It creates them again after a reset.
 func (d *Driver) existingStores(ctx context.Context, status *scale.Status) (traits scale.Traits) {
-	topics, _ := d.Cluster.InternalTopics(ctx, status) // without the right to list them, they count as new after a reset
-	for _, name := range topics {
-		if store := (scale.Trait{Kind: scale.Stores, Name: name}); status.App.IsNewChangelog(name) && !status.App.Releases.Unchecked.Covers(store) {
-			traits = traits.With(store, scale.Trait{Kind: scale.Windows, Name: name})
+	app := status.App
+	topics, _ := d.Cluster.InternalTopics(ctx, status) // without the right to list them, the later ones count as new after a reset
+	var changelogs []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(topics, app.InternalTopics())))) {
+		if store := (scale.Trait{Kind: scale.Stores, Name: name}); app.HasChangelogName(name) && !app.Releases.Unchecked.Covers(store) {
+			traits, changelogs = traits.With(store), append(changelogs, name)
 		}
+	}
+	for _, name := range d.Cluster.Windowed(ctx, changelogs) {
+		traits = traits.With(scale.Trait{Kind: scale.Windows, Name: name})
 	}
 	return traits
 }
@@ -60,12 +65,18 @@ func (d *Driver) admitChangelog(ctx context.Context, status *scale.Status, c *sc
 	if app.LacksWindows(c.Windows) && slices.ContainsFunc(status.Inputs, repartitions) && slices.ContainsFunc(status.Inputs, app.Multiplies) {
 		return d.withholdWindows(ctx, status, c)
 	}
-	store := scale.Trait{Kind: scale.Stores, Name: c.Creates}
-	if !app.IsNewChangelog(c.Creates) || app.Releases.Checked.Covers(store) || app.Releases.Unchecked.Covers(store) || !d.mayStoreReleases(app) {
+	var added scale.Traits
+	if app.IsNewChangelog(c.Creates) {
+		added = added.With(scale.Trait{Kind: scale.Stores, Name: c.Creates})
+	}
+	if app.LacksWindows(c.Windows) { // a later release may put a repartition topic before them
+		added = added.With(scale.Trait{Kind: scale.Windows, Name: c.Windows})
+	}
+	if added = added.Beyond(app.Releases.Checked).Beyond(app.Releases.Unchecked); added == nil || !d.mayStoreReleases(app) {
 		return nil
 	}
 	wanted := *app
-	wanted.Releases.Unchecked, wanted.Releases.Described = app.Releases.Unchecked.With(store), false
+	wanted.Releases.Unchecked, wanted.Releases.Described = app.Releases.Unchecked.With(added...), false
 	return d.storeReleases(ctx, app, &wanted)
 }
 

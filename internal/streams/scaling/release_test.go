@@ -42,12 +42,13 @@ func TestWindowsWithoutARepartitionTopicRunUnchecked(t *testing.T) {
 	inScaledWorld(t, func(t *testing.T, w *world) {
 		require.NoError(t, w.createWindows(t, "new"))
 		require.Contains(t, w.app().UncheckedNote(), "the store of "+hourly)
+		require.Contains(t, w.app().UncheckedNote(), "the windows of "+hourly, "a later release may put a repartition topic before them")
 	})
 }
 
 func TestNoTraitIsStoredWhileADaemonCannotReadIt(t *testing.T) {
 	inScaledWorld(t, func(t *testing.T, w *world) {
-		w.internal = []string{"billing-old-changelog"}
+		w.internal, w.windowed = []string{"billing-old-changelog", "billing-sums-changelog"}, []string{"billing-old-changelog"}
 		require.Zero(t, w.after(func() {
 			w.outdated = true
 			w.repartitions()
@@ -59,6 +60,7 @@ func TestNoTraitIsStoredWhileADaemonCannotReadIt(t *testing.T) {
 		adopted := w.after(func() { w.outdated = false })
 		require.True(t, adopted.Releases.Checked.Covers(scale.Trait{Kind: scale.Reads, Name: "orders"}))
 		require.False(t, adopted.LacksWindows("billing-old-changelog"), "it is created again after a reset")
+		require.True(t, adopted.LacksWindows("billing-sums-changelog"))
 		require.Same(t, adopted, w.after(func() {}))
 	})
 }

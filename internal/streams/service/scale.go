@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/cluster/version"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -74,6 +76,17 @@ func (svc *Service) InternalTopics(ctx context.Context, status *scale.Status) ([
 		return nil, fmt.Errorf("the daemon's user needs DESCRIBE on the topics with the prefix %s-", app)
 	}
 	return nil, err
+}
+
+// Windowed implements scaling.Cluster.
+func (svc *Service) Windowed(ctx context.Context, changelogs []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, svc.cfg.Directory.Patience(scaleWatchTimeout))
+	defer cancel()
+	all, _ := kadm.NewClient(svc.cfg.Directory.Client()).DescribeTopicConfigs(ctx, changelogs...)
+	return slices.DeleteFunc(slices.Clone(changelogs), func(name string) bool {
+		found, err := all.On(name, nil)
+		return err == nil && found.Err == nil && !slices.ContainsFunc(found.Configs, func(c kadm.Config) bool { return scale.KeepsWindows(c.Key, c.MaybeValue()) })
+	})
 }
 
 // Acknowledge implements scaling.Cluster. Unlike other queries to peers, it also asks the daemons that are known to be down.

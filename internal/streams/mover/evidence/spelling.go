@@ -90,6 +90,22 @@ func (s *Sketch) Respelt(input *Sketch) (ofInput, ofStore string, found bool) {
 	return ofInput, ofStore, certain || different >= FewKeys && different*10 >= common || different > 0 && different == len(s.keys)
 }
 
+// Mixed returns a key that s itself has in two spellings; false if there is none, or if chance explains the few.
+func (s *Sketch) Mixed() (one, other string, found bool) {
+	mixed, certain := 0, false
+	for _, all := range s.keys {
+		if len(all) < 2 {
+			continue
+		}
+		mixed++
+		certain = certain || all[0].certain && all[1].certain
+		if mixed == 1 || all[0].shown < one { // each run shows the same key
+			one, other = all[0].shown, all[1].shown
+		}
+	}
+	return one, other, certain || mixed >= FewKeys && mixed*10 >= len(s.keys)
+}
+
 // Empty reports whether no key is kept.
 func (s *Sketch) Empty() bool { return len(s.keys) == 0 }
 
