@@ -26,7 +26,8 @@ func newOrdinaryHost(t *testing.T) *ordinaryHost {
 }
 
 func ordinaryProgram(t *testing.T) jvm.Program {
-	return jvm.Compile(t, "test/interop/scale/testdata/Ordinary.java", "test/interop/drivers/java/Streams.java").With(jvm.LogAsInTestdata)
+	return jvm.Compile(t, "test/interop/scale/testdata/Ordinary.java", "test/interop/scale/testdata/Additions.java",
+		"test/interop/drivers/java/Streams.java").With(jvm.LogAsInTestdata)
 }
 
 func startOrdinaryHost(t *testing.T, program jvm.Program, o testbed.Options) *ordinaryHost {

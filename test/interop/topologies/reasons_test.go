@@ -87,6 +87,16 @@ var reasons = []reason{
 		flag:  func(c claim) string { return flagIf(c.node.is("cache"), "--accept-state-loss="+c.name) },
 	},
 	{
+		name: "the pause may empty a kept store", message: `the pause closes the kept tasks of the store (\S+),`, guide: "stores without a changelog",
+		holds: func(c claim) bool { return c.node.isUnlogged() },
+		flag:  func(c claim) string { return "--accept-state-loss=" + c.name }, // it is a cache, or on the disk of the one instance
+	},
+	{
+		name: "a store without a changelog may have windows", message: `nothing shows whether the store (\S+) has windows`, guide: "--store NAME=key-value",
+		holds: func(c claim) bool { return c.node.isUnlogged() },
+		flag:  func(c claim) string { return "--store=" + c.name + "=key-value" },
+	},
+	{
 		name: "the application writes an input", message: `the application writes its input (\S+) itself`, guide: "both writes and reads",
 		holds: func(c claim) bool { return c.node.isOwnTopic() },
 		flag:  func(c claim) string { return flagIf(c.node.is("through"), "--input="+c.name+"=resize") },
@@ -156,6 +166,15 @@ var reasons = []reason{
 	},
 	{
 		name: "equal keys with different bytes", message: `the input (\S+) and the store \S+ have equal keys with different bytes`, guide: "equal keys with different bytes",
+		holds: func(c claim) bool { return c.spaced() && c.node.ID == 0 },
+	},
+	{
+		name: "equal keys with different bytes", message: `the inputs (\S+) and \S+ meet in a store, and have equal keys with different bytes`,
+		guide: "equal keys with different bytes",
+		holds: func(c claim) bool { return c.spaced() && strings.Contains(c.line, c.input(c.nodes[0])+" ") },
+	},
+	{
+		name: "equal keys with different bytes", message: `the input (\S+) has equal keys with different bytes`, guide: "equal keys with different bytes",
 		holds: func(c claim) bool { return c.spaced() && c.node.ID == 0 },
 	},
 	{

@@ -3,6 +3,7 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
@@ -28,11 +29,13 @@ import org.apache.kafka.streams.processor.api.FixedKeyRecord;
 import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.QueryableStoreTypes;
 import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.tools.StreamsResetter;
 
 /**
  * Small applications whose results a scaling could change, all in one process. Each line on standard input is {@code start ID TOPOLOGY
  * NAME=VALUE...}, {@code stop ID} or {@code tasks ID}, and is answered by the number of that application's running tasks. {@code entries ID}
- * counts the entries of its store, and {@code describe} is a {@code start} that only writes the description. A tag precedes each line, and its answer.
+ * counts the entries of its store, and {@code describe} is a {@code start} that only writes the description. {@code reset ARGUMENT...} runs
+ * Kafka's reset tool. A tag precedes each line, and its answer.
  */
 public final class Ordinary {
   /** Reads keys in several forms and writes one, as a serde of JSON does. It ignores all that follows a semicolon. */
@@ -52,6 +55,10 @@ public final class Ordinary {
       String[] words = tagged[1].split(" ");
       if (words[0].equals("describe")) {
         answers.println(tagged[0] + " " + topology(words, new Properties()).describe().subtopologies().size());
+        continue;
+      }
+      if (words[0].equals("reset")) {
+        answers.println(tagged[0] + " " + new StreamsResetter().execute(Arrays.copyOfRange(words, 1, words.length)));
         continue;
       }
       if (words[0].equals("start")) {
@@ -149,7 +156,7 @@ public final class Ordinary {
           context().forward(record.withValue("processed"));
         }
       });
-      default -> throw new IllegalArgumentException(topology);
+      default -> Additions.results(topology, builder, input, topic);
     };
   }
 
