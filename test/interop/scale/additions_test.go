@@ -80,7 +80,7 @@ func repartitionsBeforeOldWindows(a *ordinary) {
 func keepsUnloggedWindows(a *ordinary) {
 	a.begins(compactKey)
 	keep := []string{"--repartition=minutes=keep", "--accept-state-loss=minutes"}
-	a.asks("nothing shows whether the store minutes has windows", keep...)
+	a.asks("nothing shows whether the store minutes has windows", keep[0])
 	a.refuses(lateRecords, a.scaleArgs(4, append(keep, "--store=minutes=window")...)...)
 	a.scale(4, append(keep, "--accept-late-records")...)
 	a.hasTasks(5)
