@@ -87,11 +87,13 @@ func (m *Move) inherit(topic string, tasks, classes int32) ([]string, error) {
 		for u := class; u < tasks; u += classes {
 			all = append(all, byTask[u])
 		}
-		var ok bool
-		inherited[class], ok = taskmeta.Merge(all)
-		if !ok {
+		var exact bool
+		inherited[class], exact = taskmeta.Merge(all)
+		if !exact && !m.AcceptInexactFinals {
+			const forUndo = "let each task get a record of the same time, or use --rewind, or add --accept-inexact-final-results. The results since " +
+				"the earliest of those times then come again, and a task that is behind by more than the grace period can lose its last ones"
 			return nil, fmt.Errorf("the tasks that read %s have emitted final results (onWindowClose) up to different times, so that merging them would repeat "+
-				"or omit some: %s", topic, m.remedy("use --rewind, or let each task get a record of the same time", tasks))
+				"or omit some: %s", topic, m.remedy(forUndo, tasks))
 		}
 	}
 	return inherited, nil
@@ -165,7 +167,7 @@ func (m *Move) inputOffsets(ctx context.Context, client *kgo.Client, p *Plan, in
 	if err != nil {
 		return err
 	}
-	a := aligner{Move: m, in: in, begins: slices.Clone(in.Begins), unread: map[int32]int64{}, grown: len(in.From.Growths) > 0}
+	a := aligner{Move: m, in: in, begins: slices.Clone(in.Begins), unread: map[int32]unreadRecord{}, grown: len(in.From.Growths) > 0}
 	if err := a.align(ctx, client); err != nil {
 		return err
 	}
@@ -193,8 +195,13 @@ type aligner struct {
 	in        Input
 	grown     bool
 	begins    []kadm.Offset
-	unread    map[int32]int64 // the first unread record, by new partition
+	unread    map[int32]unreadRecord // the first one, by new partition
 	misplaced evidence.Tally
+}
+
+type unreadRecord struct {
+	offset        int64
+	transactional bool
 }
 
 func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
@@ -202,7 +209,11 @@ func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 	if !a.grown && from.Partitions == to.Partitions && to.Factor%from.Factor == 0 && (from.KeylessFirst == to.KeylessFirst || from.Factor == 1) {
 		return nil // each new partition is a part of one old partition
 	}
-	logs, err := logread.Extents(ctx, client, to.Topic, to.Partitions)
+	extents, isolation := logread.Extents, scan.ReadUncommitted
+	if a.AssumeReadCommitted { // a task that has processed nothing since its start does not commit past an aborted record
+		extents, isolation = logread.CommittedExtents, scan.ReadCommitted
+	}
+	logs, err := extents(ctx, client, to.Topic, to.Partitions)
 	if err != nil {
 		return fmt.Errorf("cannot list the offsets of %s: %w", to.Topic, err)
 	}
@@ -218,7 +229,7 @@ func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 		if !a.grown {
 			e.End = min(e.End, a.readUpTo(from, p))
 		}
-		if err := logread.EachRecord(ctx, client, to.Topic, p, e, scan.ReadUncommitted, a.visit); err != nil {
+		if err := logread.EachRecord(ctx, client, to.Topic, p, e, isolation, a.visit); err != nil {
 			return err
 		}
 	}
@@ -237,7 +248,7 @@ func (a *aligner) visit(r *kgo.Record) error {
 		return nil
 	}
 	if !blocked {
-		a.unread[v] = r.Offset
+		a.unread[v] = unreadRecord{r.Offset, r.Attrs.IsTransactional()}
 	}
 	switch {
 	case a.grown && r.Key != nil && layout.DefaultPartition(r.Key, to.Partitions) != r.Partition:
@@ -247,7 +258,11 @@ func (a *aligner) visit(r *kgo.Record) error {
 		if a.grown {
 			remedy = a.remedy("reset the application, and run streams forget", from.Partitions*from.Factor)
 		}
-		return fmt.Errorf("partition %d of %s would resume at the unread offset %d, and so read offset %d again, which would count twice: %s", v, to.Name, first, r.Offset, remedy)
+		if a.From == a.To && first.transactional && !a.AssumeReadCommitted {
+			remedy += ". The unread record may be an aborted one: if the application has exactly_once_v2 or isolation.level=read_committed, add --assume-read-committed"
+		}
+		return fmt.Errorf("partition %d of %s would resume at the unread offset %d, and so read offset %d again, which would count twice: %s",
+			v, to.Name, first.offset, r.Offset, remedy)
 	}
 	return nil
 }

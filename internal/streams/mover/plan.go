@@ -40,6 +40,10 @@ type Move struct {
 	AcceptExpired bool
 	// AcceptMisplaced moves from a view that has grown although records will reach another task than the state of their key.
 	AcceptMisplaced bool
+	// AcceptInexactFinals merges, in an undo, tasks whose onWindowClose() has emitted up to different times.
+	AcceptInexactFinals bool
+	// AssumeReadCommitted declares, for an undo, that the application does not process the records of aborted transactions.
+	AssumeReadCommitted bool
 	// Unversioned declares, for a scaling in place, that these stores are not versioned, although their changelogs delay compaction.
 	Unversioned []string
 	// AssumeEarliest declares, for a scaling in place, that a task without a valid offset begins at the log start.

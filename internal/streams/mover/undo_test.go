@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
+	"github.com/coordinatord/coordinatord/internal/streams/mover/taskmeta"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -369,4 +370,45 @@ func TestUndoKeepsUnreadRepartitionRecords(t *testing.T) {
 			require.Equal(t, []int64{0}, []int64{a.committed("app")[pages][0].At})
 		})
 	}
+}
+
+func TestAnUndoGoesOnAtTheEarliestFinalResultsOnlyWithConsent(t *testing.T) {
+	for name, tt := range map[string]struct{ behind, want string }{
+		"behind":        {metadata(5, 3), metadata(9, 3)},
+		"never emitted": {metadata(5), taskmeta.WithEmits(metadata(9, 7), nil)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newUndoable(t, 1)
+			a.scales(2)
+			a.stops()
+			a.offsets[0].Metadata, a.offsets[1].Metadata = metadata(9, 7), tt.behind
+			a.refusesUndo(UndoRequest{}, "--accept-inexact-final-results")
+			a.undoes(UndoRequest{Declared: Move{AcceptInexactFinals: true}})
+			require.Equal(t, tt.want, a.committed("app")["orders"][0].Metadata)
+		})
+	}
+}
+
+// A task that has processed nothing since its start does not commit past an aborted record.
+func TestAbortedRecordsAreNotUnreadForAnApplicationThatReadsCommittedOnes(t *testing.T) {
+	a := newUndoable(t, 1)
+	a.scales(2)
+	keys := map[int32]string{}
+	for n := range 20 {
+		keys[partitionOf(user(n), 2)] = user(n)
+	}
+	producer := a.connect(kgo.TransactionalID("producer"))
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte(keys[0])}).FirstErr())
+	require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryAbort))
+	a.write("orders", 1, []keyed{entry(0, keys[1], keys[1])})
+	a.stops()
+	a.refusesUndo(UndoRequest{}, "add --assume-read-committed")
+
+	declared := UndoRequest{Declared: Move{AssumeReadCommitted: true}}
+	a.offsets[0].Offset = 0
+	a.refusesUndo(declared, "would count twice")
+	a.stops()
+	a.undoes(declared)
+	a.requireOffsets(a.ends("orders"))
 }

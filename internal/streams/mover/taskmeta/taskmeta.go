@@ -82,21 +82,31 @@ func Valid(metadata string) bool {
 	return ok
 }
 
-// Merge returns the metadata for a task that takes over keys of several: that with the latest stream time. It returns false
-// if they have emitted final results up to different times, since any one time would repeat or omit some.
-func Merge(all []string) (string, bool) {
-	merged, newest := "", Metadata{time: -1}
+// Merge returns the metadata for a task that takes over keys of several: the latest stream time, and for each store the earliest time up to
+// which they have emitted final results. It is exact if those times are equal. Otherwise it repeats results, where a later time would omit some.
+func Merge(all []string) (merged string, exact bool) {
+	var newest Metadata
+	var earliest map[string]int64
+	exact = true
 	for _, metadata := range all {
 		m, ok := Parse(metadata)
 		if !ok || m.time < 0 && len(m.Emitted) == 0 { // the task has processed nothing
 			continue
 		}
-		if merged != "" && !maps.Equal(m.Emitted, newest.Emitted) {
-			return "", false
+		if merged == "" {
+			merged, newest, earliest = metadata, m, m.Emitted
 		}
-		if merged == "" || m.time > newest.time {
+		if m.time > newest.time {
 			merged, newest = metadata, m
 		}
+		exact = exact && maps.Equal(m.Emitted, earliest)
+		for store, emitted := range earliest {
+			if other, ok := m.Emitted[store]; ok {
+				earliest[store] = min(emitted, other)
+			} else {
+				delete(earliest, store)
+			}
+		}
 	}
-	return merged, true
+	return WithEmits(merged, earliest), exact
 }
