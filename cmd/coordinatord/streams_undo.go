@@ -34,6 +34,7 @@ func (a *app) streamsUndoCommand() *cobra.Command {
 		Long: `Pause the producers, let the application catch up, and stop it. The command merges
 the state of its tasks, and commits its offsets at Kafka and at the daemon. It can
 then start at either, with the same application.id. Its inputs do not change.
+It deletes the backup, so no rewind can follow.
 
 With --rewind it gets the state and the offsets of the moment before its first
 scaling, and processes its input since then again. That repairs a wrong scaling,

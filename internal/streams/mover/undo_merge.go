@@ -31,14 +31,19 @@ import (
 
 // planMerge finds the content of the topics that change their size, and the offsets.
 func (u *Undo) planMerge(ctx context.Context) error {
+	if err := errors.Join(u.refuseUnlogged(), u.refuseTablesOfInputs()); err != nil {
+		return err
+	}
 	m, plan := &u.move, &Plan{Topics: u.topics, Offsets: kadm.Offsets{}}
 	m.AcceptMisplaced = m.AcceptMisplaced || len(u.topics) == 0 // there is no state to miss
 	for _, in := range m.Inputs {
-		for p := range in.To.Partitions {
-			in.Begins = append(in.Begins, kadm.Offset{At: m.unreadFrom(in.From, p), LeaderEpoch: -1})
-		}
-		if err := m.inputOffsets(ctx, u.client, plan, in); err != nil {
+		if err := u.mergeInput(ctx, plan, in); err != nil {
 			return err
+		}
+	}
+	for _, in := range u.retiredInputs() {
+		if err := u.mergeInput(ctx, plan, in); err != nil { // the last release cannot catch up with it, and does not need it
+			u.warnf("The last release does not read %s. A rollback will find no offsets there, since those of its tasks cannot be merged: %v.", in.To.Name, err)
 		}
 	}
 	for i := range u.topics {
@@ -56,6 +61,9 @@ func (u *Undo) planMerge(ctx context.Context) error {
 		default:
 			err = u.mergeStore(ctx, t)
 		}
+		if err != nil && u.isFormer(t) && !t.repartition {
+			return fmt.Errorf("%w. The last release has no changelog for that store: if no rollback will need it, add --store %s=keep", err, t.stem)
+		}
 		if err != nil {
 			return err
 		}
@@ -64,6 +72,55 @@ func (u *Undo) planMerge(ctx context.Context) error {
 		u.warnf("%d records of the inputs will reach a task that does not have the state of their key.", plan.Misplaced)
 	}
 	u.setOffsets(plan.Offsets)
+	if len(journal.ForBackup.Topics(u.name, u.details)) > 0 {
+		u.warnf("The undo deletes the backup, so no --rewind can follow it. If the scaled application may have given wrong results, rewind instead.")
+	}
+	return nil
+}
+
+// mergeInput adds the offsets of a source topic to the plan.
+func (u *Undo) mergeInput(ctx context.Context, plan *Plan, in Input) error {
+	for p := range in.To.Partitions {
+		in.Begins = append(in.Begins, kadm.Offset{At: u.move.unreadFrom(in.From, p), LeaderEpoch: -1})
+	}
+	return u.move.inputOffsets(ctx, u.client, plan, in)
+}
+
+// refuseUnlogged asks about the stores without a changelog of releases after the last scaling, which has asked about the others.
+func (u *Undo) refuseUnlogged() error {
+	var stores, sources []string
+	for _, t := range u.unlogged() {
+		if slices.ContainsFunc(t.Topics, u.isChangelog) || len(unvouched([]string{t.Name}, u.request.Lost)) == 0 {
+			continue
+		}
+		stores = append(stores, t.Name)
+		for _, name := range t.Topics {
+			if u.move.topology == nil || !slices.Contains(u.move.topology.Sources(), name) {
+				sources = append(sources, name)
+			}
+		}
+	}
+	if stores == nil {
+		return nil
+	}
+	list, optimized := strings.Join(slices.Compact(stores), ","), ""
+	if sources != nil {
+		optimized = fmt.Sprintf(". If topology.optimization restores it from %s, wipe all state directories before you add that flag, and it loses nothing",
+			strings.Join(sources, " or "))
+	}
+	return missingFlag("--accept-state-loss="+list, "a release has the store %s, which has no changelog, so the entries of its tasks cannot be merged. "+
+		"Add --accept-state-loss %[1]s if it is only a cache, if the application no longer has it, or if that release was checked but never ran; "+
+		"or rewind%s", list, optimized)
+}
+
+// refuseTablesOfInputs demands wiped disks for a table that is restored from a divided input. That log does not change, so a task would
+// resume it at its checkpoint, with only the keys that it had.
+func (u *Undo) refuseTablesOfInputs() error {
+	for _, in := range u.move.Inputs {
+		if in.From.Factor > 1 && u.isChangelog(in.To.Name) && !u.request.AssumeWiped {
+			return fmt.Errorf("its input %s is the changelog of a table (topology.optimization), of which an old disk would keep only the keys of one task. %s", in.To.Name, wipe)
+		}
+	}
 	return nil
 }
 
@@ -145,7 +202,10 @@ func (u *Undo) mergeRepartition(ctx context.Context, t *Topic, offsets kadm.Offs
 	return nil
 }
 
-const catchUp = "pause the producers, let the application catch up, and stop it"
+const (
+	catchUp = "pause the producers, let the application catch up, and stop it"
+	wipe    = "Wipe all state directories, and add --assume-wiped-disks"
+)
 
 // mergeStore plans a changelog with the live entries of all tasks. Tombstones precede them, for all else that a disk may have.
 func (u *Undo) mergeStore(ctx context.Context, t *Topic) error {

@@ -10,7 +10,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,19 +18,18 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/fkjoin"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
-	"github.com/coordinatord/coordinatord/internal/streams/release"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// This file finds the topics of an application that is to be undone, and the sizes that they need on its real partitions. undo_merge.go and
-// undo_rewind.go decide on their content, and undo_run.go has the steps.
+// This file finds the topics of an application that is to be undone, and the sizes that they need on its real partitions. undo_releases.go
+// says which topics and stores are its own, undo_merge.go and undo_rewind.go decide on their content, and undo_run.go has the steps.
 
 // UndoRequest asks to take a stopped application back to its real partitions.
 type UndoRequest struct {
 	// Rewind takes state and offsets from the backup of the first scaling, instead of merging those of the tasks.
 	Rewind bool
-	// Declared has the operator's declarations: Stores, Repartitions, AcceptExpired and AcceptMisplaced.
+	// Declared has the operator's declarations: Stores, Repartitions, AcceptExpired, AcceptMisplaced, AcceptInexactFinals and AssumeReadCommitted.
 	Declared Move
 	// OwnTopics are the inputs that only the application writes. A rewind skips what it has written there since the scaling.
 	OwnTopics []string
@@ -134,24 +132,7 @@ func (a Application) PlanUndo(ctx context.Context, kafka *kgo.Client, q UndoRequ
 	case u.pastCutover():
 		return nil, errUnfinished(u.App)
 	}
-	return u, inOrder(ctx, u.refuseRunning, u.refuseUnlogged, u.discover, u.planContent, u.validate)
-}
-
-// refuseUnlogged asks about the stores without a changelog that releases have added. A scaling has asked about earlier ones, and a rewind
-// empties them all.
-func (u *Undo) refuseUnlogged(context.Context) error {
-	var stores []string
-	for _, t := range u.App.Releases.Checked {
-		if t.Kind == scale.Forgets && !u.details.Has(release.Changelog(u.name, t.Name)) {
-			stores = append(stores, t.Name)
-		}
-	}
-	if stores = unvouched(stores, u.request.Lost); len(stores) == 0 || u.request.Rewind {
-		return nil
-	}
-	list := strings.Join(stores, ",")
-	return missingFlag("--accept-state-loss="+list, "a release has added the store %s, which has no changelog, so the entries of its tasks cannot be merged. "+
-		"Add --accept-state-loss %[1]s if it is only a cache, or if the application no longer has it; or rewind", list)
+	return u, inOrder(ctx, u.refuseRunning, u.discover, u.planContent, u.validate)
 }
 
 // resume reads the manifest of the undo that an earlier command has begun. Nothing is decided again.
@@ -198,11 +179,12 @@ func (u *Undo) discover(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	var skipped []string
 	err = retry(ctx, func() error {
 		g, err := u.daemon.Describe(ctx, u.name)
 		if err == nil {
 			m.topology = g.Topology
-			u.topics, _, err = m.own(ctx, u.admin, u.details)
+			u.topics, skipped, err = u.ownTopics(ctx)
 		}
 		return err
 	})
@@ -213,8 +195,8 @@ func (u *Undo) discover(ctx context.Context) (err error) {
 		return err
 	}
 	u.topics = slices.DeleteFunc(u.topics, func(t Topic) bool { return u.isForeign(&t) })
-	if len(u.topics) == 0 {
-		return nil
+	if err := u.refuseDoubtful(skipped); err != nil || len(u.topics) == 0 {
+		return err
 	}
 	for i := range u.topics {
 		t := &u.topics[i]
@@ -231,23 +213,12 @@ func (u *Undo) discover(ctx context.Context) (err error) {
 	return u.sizeTopics(ctx)
 }
 
-// isForeign reports whether a changelog with the name of a classic application belongs to none of its tasks, as [Scaling.disowned] does.
-func (u *Undo) isForeign(t *Topic) bool {
-	if u.move.topology != nil || t.repartition || u.App.Changelog(t.Name) != nil {
-		return false
-	}
-	fits := func(input string) bool {
-		return cmp.Or(u.App.TasksOf(input), int32(len(u.details[input].Partitions))) == t.before()
-	}
-	return !slices.ContainsFunc(slices.Concat(sourcesOf(u.App), slices.Collect(maps.Keys(u.move.Committed))), fits) || t.ambiguous && u.move.declared(t) == Keep
-}
-
 // findInputs sets the source topics, each as its tasks read it and as it is.
 func (u *Undo) findInputs() error {
 	m := &u.move
 	names := slices.Concat(sourcesOf(u.App), slices.Collect(maps.Keys(m.Committed)))
 	if m.topology != nil {
-		names = m.topology.Sources()
+		names = slices.Concat(sourcesOf(u.App), m.topology.Sources())
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -272,7 +243,7 @@ func (u *Undo) findInputs() error {
 func (u *Undo) sizeTopics(ctx context.Context) error {
 	m, size := &u.move, u.move.sizeByCounts
 	if m.topology != nil {
-		size = m.sizeByTopology
+		size = u.sizeWithFormer
 	}
 	if u.App.Scaled() { // otherwise an abandoned attempt has at most grown the changelogs
 		if err := size(ctx, u.admin, u.topics); err != nil {
@@ -282,12 +253,12 @@ func (u *Undo) sizeTopics(ctx context.Context) error {
 	var unknown []error
 	for i := range u.topics {
 		t := &u.topics[i]
-		if m.topology == nil && m.declared(t) == Keep && u.App.TasksOf(t.Name) == 0 {
+		if t.subtopology == nil && m.declared(t) == Keep && (u.App.TasksOf(t.Name) == 0 || u.isFormer(t) && !t.repartition) {
 			t.size = 0
 		}
 		t.Partitions = cmp.Or(t.size, t.before())
 		if u.mayBeFixed(t) {
-			unknown = append(unknown, fmt.Errorf("the classic protocol does not show whether the new topic %s has a fixed size. If not, add --repartition %s=resize; "+
+			unknown = append(unknown, fmt.Errorf("nothing shows whether the new topic %s has a fixed size. If not, add --repartition %s=resize; "+
 				"otherwise add --repartition %[2]s=keep, and --store NAME=keep for each store behind it", t.Name, t.stem))
 		}
 	}
@@ -299,7 +270,7 @@ func (u *Undo) mayBeFixed(t *Topic) bool {
 	ofStore := func(store Topic) bool {
 		return !store.repartition && slices.Contains(scale.NamedAfter(store.Name), t.Name)
 	}
-	return t.repartition && t.Partitions != t.before() && u.move.topology == nil && u.App.Input(t.Name) == nil && u.move.declared(t) == "" &&
+	return t.repartition && t.Partitions != t.before() && t.subtopology == nil && u.App.Input(t.Name) == nil && u.move.declared(t) == "" &&
 		!fkjoin.IsRepartitionTopic(t.Name) && !slices.ContainsFunc(u.topics, ofStore)
 }
 

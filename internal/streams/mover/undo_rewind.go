@@ -16,9 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/scan"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/journal"
 	"github.com/coordinatord/coordinatord/internal/streams/mover/logread"
-	"github.com/coordinatord/coordinatord/internal/streams/release"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
-	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -75,23 +73,30 @@ func (u *Undo) planRewind(ctx context.Context) error {
 
 // refuseUnloggedDisks demands wiped disks for the stores that a description has shown, and that have no changelog of their own.
 func (w *rewind) refuseUnloggedDisks() error {
+	var stores []string
+	for _, t := range w.unlogged() {
+		stores = append(stores, t.Name)
+	}
 	for _, t := range w.App.Releases.Checked {
-		name := t.Name
-		if t.Kind == scale.Forgets {
-			name = release.Changelog(w.name, t.Name)
-		}
-		if (t.Kind == scale.Stores || t.Kind == scale.Forgets) && !w.details.Has(name) && !w.request.AssumeWiped {
-			return fmt.Errorf("the store %s has no changelog of its own, so an old disk would keep its entries from after the backup. "+
-				"Wipe all state directories, and add --assume-wiped-disks", strings.TrimSuffix(strings.TrimPrefix(name, w.name+"-"), changelog))
+		store := strings.TrimSuffix(strings.TrimPrefix(t.Name, w.name+"-"), changelog)
+		if t.Kind == scale.Stores && !w.details.Has(t.Name) && !w.App.Releases.Checked.Covers(scale.Trait{Kind: scale.Forgets, Name: store}) {
+			stores = append(stores, store)
 		}
 	}
-	return nil
+	if stores == nil || w.request.AssumeWiped {
+		return nil
+	}
+	return fmt.Errorf("the store %s has no changelog of its own, so an old disk would keep its entries from after the backup, "+
+		"unless its release was checked but never ran. %s", stores[0], wipe)
 }
 
 // addRemoved adds the topics of the backup that the last release no longer has, so that the application can also be rolled back.
 func (w *rewind) addRemoved(ctx context.Context) (err error) {
 	for _, part := range w.backup.Parts {
-		if find(w.topics, part.Topic) != nil {
+		if t := find(w.topics, part.Topic); t != nil {
+			if w.isFormer(t) {
+				t.Partitions = part.Partitions
+			}
 			continue
 		}
 		d := w.details[part.Topic]
@@ -212,8 +217,8 @@ func (w *rewind) planDisks(ctx context.Context, r *replacement, since []int64) e
 	case !t.settings.deleted && !t.isVersioned():
 		r.fillTombstones(dead)
 	case atLeastOnce && !w.request.AssumeWiped:
-		return fmt.Errorf("the store %s has windows or versions, and was written without transactions, so an old disk would keep those from after the backup. "+
-			"Wipe all state directories, and add --assume-wiped-disks", t.stem)
+		return fmt.Errorf("the store %s has windows or versions, and was written without transactions, so an old disk would keep those from after the backup. %s",
+			t.stem, wipe)
 	}
 	return nil
 }
@@ -230,7 +235,7 @@ func (w *rewind) planInput(ctx context.Context, in Input) error {
 	case len(then) > 0 && len(then) != len(logs) && len(w.topics) > 0:
 		return fmt.Errorf("its input %s has grown after the backup, so its records would miss the state of their keys. Without --rewind the state follows them", name)
 	case w.isChangelog(name) && !w.request.AssumeWiped:
-		return fmt.Errorf("its input %s is the changelog of a table, which an old disk would keep as it is now. Wipe all state directories, and add --assume-wiped-disks", name)
+		return fmt.Errorf("its input %s is the changelog of a table, which an old disk would keep as it is now. %s", name, wipe)
 	}
 	own := slices.Contains(w.request.OwnTopics, name)
 	unread := make([]logread.Extent, len(logs))
@@ -253,13 +258,6 @@ func (w *rewind) planInput(ctx context.Context, in Input) error {
 		return w.planOwnInput(ctx, name, unread)
 	}
 	return w.refuseWritten(ctx, name, logs, unread)
-}
-
-// isChangelog reports whether topology.optimization is known to restore a table from an input.
-func (w *rewind) isChangelog(input string) bool {
-	return w.move.topology != nil && slices.ContainsFunc(w.move.topology.Subtopologies, func(s topology.Subtopology) bool {
-		return slices.ContainsFunc(s.Changelogs, func(c topology.InternalTopic) bool { return c.Name == input })
-	})
 }
 
 // refuseWritten demands a declaration for an input with new records, if a description has shown a sink to it, or if its last records have a

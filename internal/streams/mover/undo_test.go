@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -411,4 +412,17 @@ func TestAbortedRecordsAreNotUnreadForAnApplicationThatReadsCommittedOnes(t *tes
 	a.stops()
 	a.undoes(declared)
 	a.requireOffsets(a.ends("orders"))
+}
+
+func TestAnUndoSaysThatItDeletesTheBackup(t *testing.T) {
+	for _, backup := range []bool{true, false} {
+		t.Run(fmt.Sprint("backup=", backup), func(t *testing.T) {
+			a := newUndoable(t, 1)
+			a.request.NoBackup = !backup
+			a.scales(2)
+			a.stops()
+			notes := a.undoes(UndoRequest{}).Warnings
+			require.Equal(t, backup, slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, "deletes the backup") }), notes)
+		})
+	}
 }

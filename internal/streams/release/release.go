@@ -209,15 +209,20 @@ func joins(d *description.Description, sub *description.Subtopology) (groups [][
 	return groups
 }
 
-// Unlogged returns the stores without a changelog that a release adds to a sub-topology with divided tasks. They work, but an undo cannot
-// merge them. logged reports whether the application has a changelog.
+// Unlogged returns the stores without a changelog of their own in a sub-topology with divided tasks, except those that a scaling has asked
+// about. They work, but an undo cannot merge them. The trait of a store that may be the table of a source has that source as its topic.
+// logged reports whether the application has a changelog.
 func Unlogged(app *scale.App, sub *description.Subtopology, logged func(changelog string) bool) (traits []scale.Trait) {
 	for _, store := range sub.Stores() {
-		name := Changelog(app.Name, store)
-		isNew := !app.Releases.Checked.Covers(scale.Trait{Kind: scale.Stores, Name: name})
-		if isNew && !logged(name) && sub.MayRestoreFrom(store) == "" && !app.KeepsWhole(sub.Inputs()) {
-			traits = append(traits, scale.Trait{Kind: scale.Forgets, Name: store})
+		name, trait, checked := Changelog(app.Name, store), scale.Trait{Kind: scale.Forgets, Name: store}, app.Releases.Checked
+		asked := checked.Covers(scale.Trait{Kind: scale.Stores, Name: name}) && app.Changelog(name) == nil && !checked.Covers(trait)
+		if asked || logged(name) || app.KeepsWhole(sub.Inputs()) {
+			continue
 		}
+		if input := sub.MayRestoreFrom(store); input != "" && !scale.IsRepartitionTopic(app.Name, input) {
+			trait.Topics = []string{input}
+		}
+		traits = append(traits, trait)
 	}
 	return traits
 }

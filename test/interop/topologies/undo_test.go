@@ -53,11 +53,20 @@ func (r *run) streamsUndo(flags ...string) (refusal string) {
 			r.subject.replaceDisk()
 			answers = append(answers, "--assume-wiped-disks")
 		} else if _, rest, asks := strings.Cut(line, "Add --accept-state-loss "); asks {
-			store, _, _ := strings.Cut(rest, " ")
-			require.True(r.T, r.nodes[nodeID(store)].isUnlogged(), line)
-			if r.nodes[nodeID(store)].is("cache") {
-				answers = append(answers, "--accept-state-loss="+store)
+			stores, _, _ := strings.Cut(rest, " ")
+			for store := range strings.SplitSeq(stores, ",") {
+				require.True(r.T, r.nodes[nodeID(store)].isUnlogged(), line)
+				if r.nodes[nodeID(store)].is("cache") {
+					answers = append(answers, "--accept-state-loss="+store)
+				}
 			}
+		} else if strings.Contains(line, "add --assume-read-committed") {
+			if r.subject.settings["processing.guarantee"] == "exactly_once_v2" {
+				answers = append(answers, "--assume-read-committed")
+			}
+		} else if _, rest, asks := strings.Cut(line, "if it is this application's, add "); asks { // no other id begins with the subject's
+			flag, value, _ := strings.Cut(strings.TrimSpace(rest), " ")
+			answers = append(answers, flag+"="+strings.TrimSuffix(value, ", window or session")) // only a growth needs the true kind
 		} else if _, rest, asks := strings.Cut(line, "has a fixed size. If not, add --repartition "); asks {
 			stem, _, _ := strings.Cut(rest, "=")
 			answers = append(answers, "--repartition="+stem+"=resize") // a scaled part has no fixed size

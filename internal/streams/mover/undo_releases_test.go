@@ -1,0 +1,186 @@
+package mover
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/streams/release"
+	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
+)
+
+// amend changes the record as the daemons do when a release runs.
+func (a *scaled) amend(change func(*scale.App)) {
+	record := a.record().Clone()
+	change(record)
+	a.restore(record)
+}
+
+// withCheckedTable returns a stopped application, and checks a release that joins a table of the topic names.
+func withCheckedTable(t *testing.T) *scaled {
+	a := newUndoable(t, 2)
+	a.scales(2)
+	a.createNames(2, "key-%d")
+	a.releases("names", "names", "orders")
+	a.scales(2)
+	a.stops()
+	return a
+}
+
+// deploysTable lets that release run. changelogs are those that the streams protocol shows besides the former ones.
+func (a *scaled) deploysTable(changelogs ...topology.InternalTopic) {
+	id := [16]byte(a.kafka.TopicInfo("names").TopicID)
+	a.amend(func(r *scale.App) {
+		r.Inputs = slices.Insert(r.Inputs, 0, scale.Input{Topic: "names", ID: id, Partitions: 2})
+	})
+	a.otherOffsets = map[string][]scale.Offset{"names": nil}
+	sub := &a.stored.Subtopologies[0]
+	sub.Sources, sub.Changelogs = []string{"names", "orders"}, append(sub.Changelogs, changelogs...)
+}
+
+func (a *scaled) undoesBesideOthers(q UndoRequest) UndoReport {
+	a.t.Helper()
+	report, err := a.command(nil).undo(q)
+	require.NoError(a.t, err)
+	a.requireState("app", a.partitions)
+	return report
+}
+
+func TestAnUndoAsksAboutALaterTableWithoutAChangelogOfItsOwn(t *testing.T) {
+	t.Run("without logging", func(t *testing.T) {
+		a := withCheckedTable(t)
+		a.deploysTable()
+		a.refusesUndo(UndoRequest{AssumeWiped: true}, "Add --accept-state-loss names")
+		a.undoesBesideOthers(UndoRequest{Lost: []string{"names"}})
+	})
+	t.Run("optimized", func(t *testing.T) {
+		a := withCheckedTable(t)
+		a.deploysTable(topology.InternalTopic{Name: "names"})
+		a.refusesUndo(UndoRequest{Lost: []string{"names"}}, "its input names is the changelog of a table")
+		a.undoesBesideOthers(UndoRequest{AssumeWiped: true})
+	})
+	t.Run("classic", func(t *testing.T) {
+		a := withCheckedTable(t)
+		a.deploysTable()
+		a.stored = nil
+		a.refusesUndo(UndoRequest{AssumeWiped: true}, "If topology.optimization restores it from names")
+		a.undoesBesideOthers(UndoRequest{Lost: []string{"names"}})
+	})
+	t.Run("never deployed", func(t *testing.T) {
+		withCheckedTable(t).undoesBesideOthers(UndoRequest{})
+	})
+}
+
+func TestAnUndoAsksAboutAStoreWhoseLoggingAReleaseHasDisabled(t *testing.T) {
+	a := newUndoable(t, 2)
+	a.scales(2)
+	sub := &a.description().Subtopologies[0]
+	a.stored.Subtopologies[0].Changelogs = internalTopics("hourly" + changelog)
+	a.amend(func(r *scale.App) {
+		r.Releases = r.Releases.Checking(release.Unlogged(r, sub, func(name string) bool { return name == hourly }))
+	})
+	a.stops()
+	a.refusesUndo(UndoRequest{}, "Add --accept-state-loss counts")
+	a.refusesUndo(UndoRequest{Rewind: true}, "the store counts has no changelog of its own")
+}
+
+func TestAnUndoSaysThatACheckedReleaseMayNeverHaveRun(t *testing.T) {
+	a := newUndoable(t, 1)
+	a.scales(2)
+	a.releases("sums", "orders")
+	a.scales(2)
+	a.stops()
+	a.refusesUndo(UndoRequest{}, "was checked but never ran")
+	a.refusesUndo(UndoRequest{Rewind: true}, "was checked but never ran")
+}
+
+// The topics are those of the application app-audit, whose offsets have expired.
+func TestAnUndoAsksAboutTopicsThatNoReleaseIsKnownToHave(t *testing.T) {
+	for _, q := range []UndoRequest{{}, rewinding} {
+		t.Run(fmt.Sprint("rewind=", q.Rewind), func(t *testing.T) {
+			a := newUndoable(t, 2)
+			a.checkpoint()
+			a.scales(2)
+			a.stored = nil
+			a.stops()
+			a.store("audit-state"+changelog, 4, "compact", written(40, none))
+			a.store("audit-state"+repartition, 4, "delete", written(40, none))
+			ends := func() []int64 {
+				return slices.Concat(a.ends("app-audit-state"+changelog), a.ends("app-audit-state"+repartition))
+			}
+			before := ends()
+			a.refusesUndo(q, "add --store audit-state=keep")
+			q.Declared.Stores = map[string]Kind{"audit-state": Keep}
+			a.refusesUndo(q, "add --repartition audit-state=keep")
+			q.Declared.Repartitions = map[string]Kind{"audit-state": Keep}
+			a.undoesBesideOthers(q)
+			require.Equal(t, before, ends())
+		})
+	}
+}
+
+func TestARewindAsksAboutALaterStoreWhoseNameFitsANeighbour(t *testing.T) {
+	a := newUndoable(t, 2)
+	a.checkpoint()
+	a.scales(2)
+	a.releases("audit-sums", "orders")
+	a.scales(2)
+	a.store("audit-sums"+changelog, 4, "compact", written(40, none))
+	a.commit("app-audit", "orders", 0, 0, metadata(7))
+	a.stored = nil
+	a.stops()
+	q := rewinding
+	a.refusesUndo(q, "add --store audit-sums=key-value")
+	q.Declared.Stores = map[string]Kind{"audit-sums": KeyValue}
+	a.undoesBesideOthers(q)
+	require.Len(t, a.ends("app-audit-sums"+changelog), 2)
+	require.Empty(t, a.restored("app-audit-sums"+changelog, 2))
+}
+
+// The stored topology is that of a release that waits, and that has neither the input nor the stores of the one that has run.
+func TestAnUndoLetsTheApplicationBeRolledBack(t *testing.T) {
+	for _, q := range []UndoRequest{{}, rewinding} {
+		t.Run(fmt.Sprint("rewind=", q.Rewind), func(t *testing.T) {
+			a := newUndoable(t, 2)
+			offsets, rewind := a.checkpoint()
+			a.scales(2)
+			a.process(30)
+			a.stops()
+			a.createNames(4, "key-%d")
+			a.storeTopology(topology.Subtopology{Sources: []string{"names"}, Changelogs: internalTopics("names" + changelog)})
+			if q.Rewind {
+				rewind()
+			} else {
+				offsets = a.ends("orders")
+			}
+			a.undoesBesideOthers(q)
+			require.Len(t, a.ends(counts), 2)
+			a.requireOffsets(offsets)
+		})
+	}
+}
+
+func TestAStoreThatTheLastReleaseLacksNeedNotBeMerged(t *testing.T) {
+	a := newUndoable(t, 2)
+	a.scales(2)
+	a.stops()
+	a.stored.Subtopologies[0].Changelogs = internalTopics("hourly" + changelog)
+	a.set(counts, compactionLagConfig, "172800000")
+	a.refusesUndo(UndoRequest{}, "add --store counts=keep")
+	delete(a.state, counts)
+	a.undoesBesideOthers(UndoRequest{Declared: Move{Stores: map[string]Kind{"counts": Keep}}})
+	require.Len(t, a.ends(counts), 4)
+}
+
+func TestAnUndoKeepsTheOffsetsOfASourceThatTheLastReleaseLacks(t *testing.T) {
+	a := withCheckedTable(t)
+	a.deploysTable()
+	a.amend(func(r *scale.App) { r.Input("orders").Retired = true })
+	a.storeTopology(topology.Subtopology{Sources: []string{"names"}})
+	a.undoesBesideOthers(UndoRequest{Lost: []string{"names"}})
+	require.Len(t, a.ends(counts), 2)
+	a.requireOffsets(a.ends("orders"))
+}
