@@ -16,6 +16,7 @@ import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.Topology;
+import org.apache.kafka.streams.kstream.EmitStrategy;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.KTable;
@@ -29,6 +30,7 @@ import org.apache.kafka.streams.processor.api.FixedKeyRecord;
 import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.QueryableStoreTypes;
 import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.streams.state.WindowStore;
 import org.apache.kafka.tools.StreamsResetter;
 
 /**
@@ -112,6 +114,15 @@ public final class Ordinary {
       case "rows" -> input.selectKey((key, row) -> row).toTable(Materialized.as("state")).toStream();
       case "pages" -> byKey(input.groupBy((user, page) -> page).windowedBy(minutes).count(Materialized.as("state")));
       case "named-pages" -> byKey(input.groupBy((user, page) -> page, Grouped.as("pages")).windowedBy(minutes).count(Materialized.as("state")));
+      case "minutes" -> byKey(input.groupBy((user, page) -> page).windowedBy(minutes).count(Materialized.as("minutes")));
+      case "final-minutes" -> input.groupByKey().windowedBy(minutes).emitStrategy(EmitStrategy.onWindowClose())
+          // With a cache, the first emission walks through all segments since 1970, which takes minutes.
+          .count(Materialized.<String, Long, WindowStore<Bytes, byte[]>>as("state").withCachingDisabled())
+          .toStream((window, count) -> window.key() + "@" + window.window().start()).mapValues(count -> count.toString())
+          .merge(input.selectKey((user, page) -> page));
+      case "unlogged-join" -> input.leftJoin(
+          builder.table(topic + "-names", Materialized.<String, String, KeyValueStore<Bytes, byte[]>>as("names").withLoggingDisabled()),
+          (value, name) -> name == null ? "missed" : "joined");
       case "unlogged" -> input.groupByKey()
           .count(Materialized.<String, Long, KeyValueStore<Bytes, byte[]>>as("cache").withLoggingDisabled()).toStream();
       case "scanning" -> {
