@@ -1,11 +1,15 @@
 package mover
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/streams/description"
+	"github.com/coordinatord/coordinatord/internal/streams/release"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
 const (
@@ -130,4 +134,94 @@ func TestAJoinOfTopicsThatWereOnlyReadTogetherIsChecked(t *testing.T) {
 		}
 	}
 	a.refuses(2, "equal keys with different bytes")
+}
+
+// verdict returns what the daemons make of the stored topology, if the members send this description.
+func (a *scaled) verdict(d *description.Description) scale.Verdict {
+	details, err := a.command(nil).application().listTopics(a.t.Context())
+	require.NoError(a.t, err)
+	partitions := func(topic string) int32 { return int32(len(details[topic].Partitions)) }
+	return a.record().Judge(release.OfStreamsGroup(a.record(), a.stored, []*description.Description{d}, partitions), partitions)
+}
+
+func TestTheReleaseThatWasScaledAddsNothing(t *testing.T) {
+	for name, build := range map[string]func(*testing.T) *scaled{
+		"logged stores": func(t *testing.T) *scaled {
+			t.Helper()
+			a := newScaled(t, 2)
+			a.request.Description = a.description()
+			a.request.Vouched.PerKey = ownProcessors(a.request.Description)
+			return a
+		},
+		"a store without a changelog": func(t *testing.T) *scaled {
+			t.Helper()
+			a, _, _ := newChain(t)
+			a.isDescribed(line(0, fromOrders, toPages), line(1, fromPages, inMinutes))
+			a.declared.Stores["minutes"], a.request.Vouched.Lost = KeyValue, []string{"minutes"}
+			return a
+		},
+		"a named join of an optimized table": func(t *testing.T) *scaled {
+			t.Helper()
+			a, _, second := newChain(t)
+			a.reads("names", by(page))
+			second.Sources, second.Changelogs = []string{"names"}, []topology.InternalTopic{{Name: "names"}}
+			_, table, _ := strings.Cut(line(1, "Source: table (topics: [names])", "Processor: KTABLE-SOURCE-0000000003 (stores: [names])"), "\n")
+			a.isDescribed(line(0, fromOrders, toPages), line(1, fromPages, "Processor: enrich (stores: [names])")+table)
+			a.declared.Repartitions["pages"], a.request.Inputs = Keep, map[string]Kind{"names": Keep}
+			return a
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := build(t)
+			a.scales(2)
+			require.Empty(t, a.verdict(a.request.Description).Added)
+			a.declared.Stores, a.declared.Repartitions, a.request.Inputs = nil, nil, nil
+			require.Empty(t, a.scales(2).Release.Additions)
+		})
+	}
+}
+
+func TestACheckedStoreCountsAsWindowsOnlyWhileItMayHaveSome(t *testing.T) {
+	t.Run("table", func(t *testing.T) {
+		a := newCount(t)
+		a.isDescribed(line(0, fromOrders, counting))
+		a.scales(2)
+		a.createNames(2, "key-%d")
+		a.isDescribed(line(0, fromOrders, counting), line(1, "Source: table (topics: [names])", "Processor: KTABLE-SOURCE-0000000003 (stores: [names])"))
+		a.scales(2)
+		require.False(t, a.record().ProtectsWindows())
+	})
+	t.Run("aggregation", func(t *testing.T) {
+		a := newCount(t)
+		a.isDescribed(line(0, fromOrders, counting))
+		a.scales(2)
+		a.isDescribed(line(0, fromOrders, counting, inMinutes))
+		a.scales(2)
+		require.True(t, a.record().ProtectsWindows())
+		a.topic("app-minutes"+changelog, 2, "compact")
+		a.scales(2)
+		require.False(t, a.record().ProtectsWindows())
+	})
+}
+
+func TestANewSinkToTheSourceOfOldWindowsNeedsConsent(t *testing.T) {
+	a := newScaled(t, 2)
+	a.stored.Subtopologies[0].Changelogs[1].Configs = []topology.Config{{Key: "cleanup.policy", Value: windows}}
+	a.scales(2)
+	a.createNames(2, "key-%d")
+	d := a.description()
+	a.isDescribed(line(1, "Source: other (topics: [names])", "Sink: again (topic: orders)"))
+	d.Subtopologies = append(d.Subtopologies, a.request.Description.Subtopologies...)
+	a.stored.Subtopologies = append(a.stored.Subtopologies, topology.Subtopology{ID: "1", Sources: []string{"names"}})
+	a.request.Description, a.request.Inputs = d, map[string]Kind{"orders": KeyValue}
+
+	t.Run("kept", func(t *testing.T) {
+		defer a.restore(a.record())
+		a.amend(func(r *scale.App) { r.Input("orders").Kept = 1 })
+		require.Equal(t, scale.Traits{{Kind: scale.Writes, Name: "orders", Topics: []string{"orders"}}}, a.verdict(d).Waiting)
+	})
+	a.refuses(2, "the store hourly has windows behind a repartition topic")
+	a.request.AcceptLate = true
+	a.scales(2)
+	require.Empty(t, a.verdict(d).Waiting)
 }

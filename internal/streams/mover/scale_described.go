@@ -15,7 +15,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/mover/evidence"
 	"github.com/coordinatord/coordinatord/internal/streams/parts"
 	"github.com/coordinatord/coordinatord/internal/streams/scale"
-	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
 // A scaling moves the entries of changelogs with the keys of the records. That is right only if all state is in those changelogs, and if
@@ -328,10 +327,4 @@ func (c *classifier) operatorsProve(t *Topic, kind Kind) bool {
 	// The application has written the records of a repartition topic itself, and purged them. Without times its keys have no other form.
 	return kind == KeyValue && len(c.inputsOf(t)) == 0 && len(c.repartitions(t)) > 0 && !t.settings.deleted &&
 		!fitsToo(func(f *evidence.Fit) bool { return f.InSources.Found > 0 || f.Timed > 0 })
-}
-
-func restoresFrom(t *topology.Topology, input string) bool {
-	return slices.ContainsFunc(t.Subtopologies, func(sub topology.Subtopology) bool {
-		return slices.ContainsFunc(sub.Changelogs, func(log topology.InternalTopic) bool { return log.Name == input })
-	})
 }

@@ -153,7 +153,7 @@ func (c *releaseCheck) examine(ctx context.Context) (err error) {
 			return err
 		}
 		c.refusals.add(c.refuseUneven(sub))
-		c.passed = append(c.passed, release.Unlogged(c.next, sub, c.details.Has)...)
+		c.passed = append(c.passed, release.Unlogged(c.next, sub, c.details.Has, c.details.Has)...)
 		if c.next.KeepsWhole(sub.Inputs()) {
 			continue
 		}
@@ -197,14 +197,15 @@ func (c *releaseCheck) refuseUneven(sub *description.Subtopology) error {
 // declaration does harm only if the store has no changelog, and an old store that gets windows is found only when its release waits.
 func (c *releaseCheck) examineWindows(ctx context.Context, sub *description.Subtopology) error {
 	d := c.move.described
-	isNew := func(topic string) bool { return !c.checked.Covers(scale.Trait{Kind: scale.Reads, Name: topic}) }
 	for _, store := range sub.Stores() {
 		name := release.Changelog(c.name, store)
 		trait, hidden, through := release.WindowsOf(c.name, name, sub.Inputs()), release.Hidden(d, store), release.LateThrough(c.next, d, store)
 		windowed, hides := c.Waiting.Covers(scale.Trait{Kind: scale.Windows, Name: name}), c.Waiting.Covers(hidden)
 		logged := c.details.Has(name) && !hides // otherwise an earlier release has left that changelog
-		known := !hides && (c.checked.Covers(trait) || !logged && c.checked.Covers(hidden))
-		if known && !windowed && !slices.ContainsFunc(d.Before(store), isNew) {
+		restored := c.move.topology != nil && release.RestoresFrom(c.move.topology, sub.MayRestoreFrom(store))
+		known := !hides && (c.checked.Covers(trait) || !logged && (restored || c.checked.Covers(hidden)))
+		settled := known && !windowed && !c.getsNewRecords(store)
+		if settled && (!logged || !c.App.IsNewChangelog(name)) { // the settings of a new changelog may disprove its windows
 			continue
 		}
 		harmless := through == "" || c.request.AcceptLate || c.App.AcceptsLate
@@ -221,8 +222,11 @@ func (c *releaseCheck) examineWindows(ctx context.Context, sub *description.Subt
 			harmless = harmless || !windowed
 		}
 		switch declared := c.move.Stores[store]; {
+		case settled:
 		case harmless:
-			c.passed = append(c.passed, trait)
+			if windowed || logged || sub.MayHaveWindows(store) || declared == Window || declared == Session { // see [scale.App.ProtectsWindows]
+				c.passed = append(c.passed, trait)
+			}
 		case windowed || declared != "" && declared != KeyValue:
 			c.refusals.add(c.orKeep(errLate(store, through, ""), d.Upstream(through)))
 		case !sub.MayHaveWindows(store):
@@ -234,6 +238,16 @@ func (c *releaseCheck) examineWindows(ctx context.Context, sub *description.Subt
 		}
 	}
 	return nil
+}
+
+// getsNewRecords reports whether a new input, or a new sink to an input, lies before a store.
+func (c *releaseCheck) getsNewRecords(store string) bool {
+	d := c.move.described
+	isNew := func(topic string) bool { return !c.checked.Covers(scale.Trait{Kind: scale.Reads, Name: topic}) }
+	hasNewSink := func(source string) bool {
+		return slices.Contains(d.Outputs(), source) && !c.checked.Covers(scale.Trait{Kind: scale.Writes, Name: source})
+	}
+	return slices.ContainsFunc(d.Before(store), isNew) || slices.ContainsFunc(c.sourcesAmong(release.Reaching(d, store)), hasNewSink)
 }
 
 // orKeep adds the flags to a refusal that ends if some topics keep their tasks, unless one of them is divided already.

@@ -20,7 +20,7 @@ func (s *Scaling) unlogged(sub *description.Subtopology) []string {
 			return s.details.Has(name)
 		}
 		_, logged := s.move.internals()[name]
-		return logged || restoresFrom(stored, sub.MayRestoreFrom(store)) // refuseTopology has that refusal
+		return logged || release.RestoresFrom(stored, sub.MayRestoreFrom(store)) // refuseTopology has that refusal
 	})
 }
 

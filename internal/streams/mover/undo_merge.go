@@ -42,8 +42,8 @@ func (u *Undo) planMerge(ctx context.Context) error {
 		}
 	}
 	for _, in := range u.retiredInputs() {
-		if err := u.mergeInput(ctx, plan, in); err != nil { // the last release cannot catch up with it, and does not need it
-			u.warnf("The last release does not read %s. A rollback will find no offsets there, since those of its tasks cannot be merged: %v.", in.To.Name, err)
+		if err := u.mergeRetired(ctx, plan, in); err != nil {
+			return err
 		}
 	}
 	for i := range u.topics {
@@ -56,12 +56,16 @@ func (u *Undo) planMerge(ctx context.Context) error {
 					plan.Offsets.Add(o.Offset)
 				}
 			}
+		case u.isFormer(t) && m.declared(t) == Keep: // it is divided, so the offsets of its tasks mean nothing to Kafka
 		case t.repartition:
 			err = u.mergeRepartition(ctx, t, plan.Offsets)
 		default:
 			err = u.mergeStore(ctx, t)
 		}
-		if err != nil && u.isFormer(t) && !t.repartition {
+		if err != nil && u.isFormer(t) && t.repartition {
+			return fmt.Errorf("%w. The last release does not read that topic: if no rollback will need it, add --repartition %s=keep", err, t.stem)
+		}
+		if err != nil && u.isFormer(t) {
 			return fmt.Errorf("%w. The last release has no changelog for that store: if no rollback will need it, add --store %s=keep", err, t.stem)
 		}
 		if err != nil {
@@ -84,6 +88,28 @@ func (u *Undo) mergeInput(ctx context.Context, plan *Plan, in Input) error {
 		in.Begins = append(in.Begins, kadm.Offset{At: u.move.unreadFrom(in.From, p), LeaderEpoch: -1})
 	}
 	return u.move.inputOffsets(ctx, u.client, plan, in)
+}
+
+// mergeRetired adds the offsets of a source that the last release does not read, and so cannot catch up with. If they cannot be merged, a
+// rollback would read that source again on top of its former stores. So those must stay as they are, which fails the rollback.
+func (u *Undo) mergeRetired(ctx context.Context, plan *Plan, in Input) error {
+	err := u.mergeInput(ctx, plan, in)
+	if err == nil {
+		return nil
+	}
+	var flags []string
+	for i := range u.topics {
+		if t := &u.topics[i]; u.isFormer(t) && !t.repartition && u.move.declared(t) != Keep {
+			flags = append(flags, "--store "+t.stem+"=keep")
+		}
+	}
+	if flags != nil {
+		return fmt.Errorf("%w. The last release does not read %s: roll back to one that does, or if no rollback will follow, add %s",
+			err, in.To.Name, strings.Join(flags, " "))
+	}
+	u.warnf("The last release does not read %s. A rollback would skip its records or count them twice, since the offsets of its tasks cannot be merged: %v.",
+		in.To.Name, err)
+	return nil
 }
 
 // refuseUnlogged asks about the stores without a changelog of releases after the last scaling, which has asked about the others.

@@ -253,7 +253,7 @@ func (u *Undo) sizeTopics(ctx context.Context) error {
 	var unknown []error
 	for i := range u.topics {
 		t := &u.topics[i]
-		if t.subtopology == nil && m.declared(t) == Keep && (u.App.TasksOf(t.Name) == 0 || u.isFormer(t) && !t.repartition) {
+		if t.subtopology == nil && m.declared(t) == Keep && (u.App.TasksOf(t.Name) == 0 || u.isFormer(t)) {
 			t.size = 0
 		}
 		t.Partitions = cmp.Or(t.size, t.before())

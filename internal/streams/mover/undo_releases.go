@@ -138,12 +138,12 @@ func (u *Undo) unlogged() scale.Traits {
 			return false
 		}
 		name := release.Changelog(u.name, t.Name)
-		abandoned := u.App.Changelog(name) != nil && u.move.topology != nil && !slices.Contains(u.move.topology.Topics(), name)
+		abandoned := u.move.topology != nil && !slices.Contains(u.move.topology.Topics(), name)
 		return abandoned || !u.details.Has(name)
 	})
 }
 
 // isChangelog reports whether topology.optimization is known to restore a table from an input.
 func (u *Undo) isChangelog(input string) bool {
-	return u.move.topology != nil && restoresFrom(u.move.topology, input)
+	return u.move.topology != nil && release.RestoresFrom(u.move.topology, input)
 }

@@ -80,7 +80,8 @@ func TestAnUndoAsksAboutAStoreWhoseLoggingAReleaseHasDisabled(t *testing.T) {
 	sub := &a.description().Subtopologies[0]
 	a.stored.Subtopologies[0].Changelogs = internalTopics("hourly" + changelog)
 	a.amend(func(r *scale.App) {
-		r.Releases = r.Releases.Checking(release.Unlogged(r, sub, func(name string) bool { return name == hourly }))
+		logged, exists := func(name string) bool { return name == hourly }, func(string) bool { return true }
+		r.Releases = r.Releases.Checking(release.Unlogged(r, sub, logged, exists))
 	})
 	a.stops()
 	a.refusesUndo(UndoRequest{}, "Add --accept-state-loss counts")
@@ -183,4 +184,61 @@ func TestAnUndoKeepsTheOffsetsOfASourceThatTheLastReleaseLacks(t *testing.T) {
 	a.undoesBesideOthers(UndoRequest{Lost: []string{"names"}})
 	require.Len(t, a.ends(counts), 2)
 	a.requireOffsets(a.ends("orders"))
+}
+
+func TestAnUndoAsksAboutALaterStoreThatHasStoppedLogging(t *testing.T) {
+	for _, checked := range []bool{false, true} {
+		t.Run(fmt.Sprint("checked=", checked), func(t *testing.T) {
+			const sums = "app-sums" + changelog
+			a := newUndoable(t, 2)
+			a.scales(2)
+			a.releases("sums", "orders")
+			if checked {
+				a.scales(2)
+			}
+			a.topic(sums, 4, "compact")
+			sub := &a.stored.Subtopologies[0]
+			for _, changelogs := range [][]topology.InternalTopic{slices.Concat(sub.Changelogs, internalTopics("sums"+changelog)), sub.Changelogs} {
+				sub.Changelogs = changelogs
+				a.amend(func(r *scale.App) { r.Releases = r.Admit(a.verdict(a.request.Description)) })
+			}
+			a.stops()
+			a.refusesUndo(UndoRequest{}, "Add --accept-state-loss sums")
+			a.refusesUndo(UndoRequest{Rewind: true}, "the store sums has no changelog of its own")
+			a.undoesBesideOthers(UndoRequest{Lost: []string{"sums"}})
+		})
+	}
+}
+
+func TestARepartitionTopicThatTheLastReleaseLacksNeedNotBeMerged(t *testing.T) {
+	const pages = "app-pages" + repartition
+	a := newUndoable(t, 2)
+	a.scales(2)
+	a.stops()
+	a.store("pages"+repartition, 2, "delete", by(page))
+	id := [16]byte(a.kafka.TopicInfo(pages).TopicID)
+	a.amend(func(r *scale.App) {
+		r.Inputs = slices.Insert(r.Inputs, 0, scale.Input{Topic: pages, ID: id, Partitions: 2, Repartition: true, Retired: true})
+	})
+	a.otherOffsets = map[string][]scale.Offset{pages: nil}
+	a.stored.Subtopologies[0].Changelogs = internalTopics("counts" + changelog)
+	before := a.ends(pages)
+	a.refusesUndo(UndoRequest{}, "add --repartition pages=keep")
+	a.undoesBesideOthers(UndoRequest{Declared: Move{Repartitions: map[string]Kind{"pages": Keep}}})
+	require.Equal(t, before, a.ends(pages))
+}
+
+func TestAnUndoMergesNoFormerStoreWithoutTheOffsetsOfItsSource(t *testing.T) {
+	a := withCheckedTable(t)
+	a.deploysTable()
+	a.offsets = a.offsets[:1] // the other task of that partition has read nothing
+	a.amend(func(r *scale.App) { r.Input("orders").Retired = true })
+	a.storeTopology(topology.Subtopology{Sources: []string{"names"}})
+	q := UndoRequest{Lost: []string{"names"}}
+	a.refusesUndo(q, "--store counts=keep")
+	q.Declared.Stores = map[string]Kind{"counts": Keep}
+	a.refusesUndo(q, "--store hourly=keep")
+	q.Declared.Stores["hourly"], a.state = Keep, nil
+	require.Contains(t, fmt.Sprint(a.undoesBesideOthers(q).Warnings), "The last release does not read orders")
+	require.Len(t, a.ends(counts), 4, "so a rollback fails")
 }

@@ -51,6 +51,8 @@ func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.De
 	var c collector
 	var described []*description.Description
 	inputs, topics := t.Inputs(), t.Topics()
+	logged := func(changelog string) bool { return slices.Contains(topics, changelog) }
+	exists := func(changelog string) bool { return partitions(changelog) > 0 }
 	for _, d := range sent {
 		if d == nil {
 			continue
@@ -66,8 +68,11 @@ func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.De
 			for _, trait := range ofNodes(app.Name, d, &d.Subtopologies[i]) {
 				c.add(trait, !app.KeepsWhole(trait.Topics))
 			}
-			c.stores(app, d, &d.Subtopologies[i], topics, partitions)
-			c.all = append(c.all, Unlogged(app, &d.Subtopologies[i], func(topic string) bool { return slices.Contains(topics, topic) })...)
+			hides := func(store string) bool {
+				return !logged(Changelog(app.Name, store)) && !RestoresFrom(t, d.Subtopologies[i].MayRestoreFrom(store))
+			}
+			c.stores(app, d, &d.Subtopologies[i], hides, partitions)
+			c.all = append(c.all, Unlogged(app, &d.Subtopologies[i], logged, exists)...)
 		}
 	}
 	complete := len(sent) > 0 && len(described) == len(sent)
@@ -92,6 +97,9 @@ func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.De
 					return LateThrough(app, d, storeOf(app.Name, d, log.Name)) != ""
 				})
 			c.add(WindowsOf(app.Name, log.Name, sub.Inputs()), late && !app.AcceptsLate)
+			for _, d := range described {
+				c.sinksBeforeWindows(app, d, storeOf(app.Name, d, log.Name))
+			}
 		}
 	}
 	r := c.release()
@@ -99,8 +107,8 @@ func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.De
 	return r
 }
 
-// stores adds what only a description shows of the stores of a sub-topology. topics are those of the topology.
-func (c *collector) stores(app *scale.App, d *description.Description, sub *description.Subtopology, topics []string, partitions func(string) int32) {
+// stores adds what only a description shows of the stores of a sub-topology. hides holds for a store without any changelog.
+func (c *collector) stores(app *scale.App, d *description.Description, sub *description.Subtopology, hides func(store string) bool, partitions func(string) int32) {
 	for _, store := range sub.Stores() {
 		meeting := d.Meeting(store)
 		// The application writes a repartition topic with its own serde. In a source with several partitions, Kafka parts different bytes too.
@@ -108,10 +116,39 @@ func (c *collector) stores(app *scale.App, d *description.Description, sub *desc
 			return !scale.IsRepartitionTopic(app.Name, topic) && (len(meeting) > 1 || partitions(topic) == 1)
 		}
 		c.add(scale.Trait{Kind: scale.Meets, Topics: meeting}, slices.ContainsFunc(meeting, mayDiffer) && !app.KeepsWhole(sub.Inputs()))
-		if sub.MayHaveWindows(store) && !slices.Contains(topics, Changelog(app.Name, store)) {
+		if sub.MayHaveWindows(store) && hides(store) {
 			c.add(Hidden(d, store), LateThrough(app, d, store) != "" && !app.AcceptsLate)
 		}
 	}
+}
+
+// sinksBeforeWindows marks the sinks as risky through which the records of multiplied tasks reach the windows of a store. The trait of
+// those windows does not change with a sink to a source, since it has only repartition topics.
+func (c *collector) sinksBeforeWindows(app *scale.App, d *description.Description, store string) {
+	if app.AcceptsLate {
+		return
+	}
+	reaching := Reaching(d, store)
+	for _, t := range c.all {
+		if t.Kind == scale.Writes && slices.Contains(reaching, t.Name) && slices.ContainsFunc(d.Upstream(t.Name), app.Multiplies) {
+			c.risky = append(c.risky, t)
+		}
+	}
+}
+
+// Reaching returns the topics whose records reach a store, also by way of others.
+func Reaching(d *description.Description, store string) (topics []string) {
+	for _, topic := range d.Before(store) {
+		topics = append(append(topics, topic), d.Upstream(topic)...)
+	}
+	return topics
+}
+
+// RestoresFrom reports whether an input is the changelog of a table, by topology.optimization.
+func RestoresFrom(t *topology.Topology, input string) bool {
+	return slices.ContainsFunc(t.Subtopologies, func(sub topology.Subtopology) bool {
+		return slices.ContainsFunc(sub.Changelogs, func(log topology.InternalTopic) bool { return log.Name == input })
+	})
 }
 
 // Hidden returns the trait of a store that may have windows, and has no changelog to show them.
@@ -211,11 +248,11 @@ func joins(d *description.Description, sub *description.Subtopology) (groups [][
 
 // Unlogged returns the stores without a changelog of their own in a sub-topology with divided tasks, except those that a scaling has asked
 // about. They work, but an undo cannot merge them. The trait of a store that may be the table of a source has that source as its topic.
-// logged reports whether the application has a changelog.
-func Unlogged(app *scale.App, sub *description.Subtopology, logged func(changelog string) bool) (traits []scale.Trait) {
+// logged reports whether the application has a changelog, and exists whether Kafka has it, perhaps from an earlier release.
+func Unlogged(app *scale.App, sub *description.Subtopology, logged, exists func(changelog string) bool) (traits []scale.Trait) {
 	for _, store := range sub.Stores() {
 		name, trait, checked := Changelog(app.Name, store), scale.Trait{Kind: scale.Forgets, Name: store}, app.Releases.Checked
-		asked := checked.Covers(scale.Trait{Kind: scale.Stores, Name: name}) && app.Changelog(name) == nil && !checked.Covers(trait)
+		asked := checked.Covers(scale.Trait{Kind: scale.Stores, Name: name}) && app.Changelog(name) == nil && !exists(name) && !checked.Covers(trait)
 		if asked || logged(name) || app.KeepsWhole(sub.Inputs()) {
 			continue
 		}
