@@ -36,6 +36,21 @@ func TestRisksThatNoNewChangelogShows(t *testing.T) {
 	}
 }
 
+// The table has its input as its changelog, and a named operator uses it, which could have windows.
+func TestAnOptimizedTableIsNoAdditionAfterItsScaling(t *testing.T) {
+	t.Parallel()
+	a := newOrdinaryHost(t).application(t, streamsProtocol, "named-join", 2)
+	a.settings = append(a.settings, "topology.optimization=all")
+	a.CreateTopic(a.Topic+"-names", testbed.Topic{Partitions: 2})
+	a.writes(a.Topic+"-names", compactKey)
+	a.begins(compactKey)
+	a.scalesAsPrinted(10)
+	a.Until("a later round is joined", a.joinsARound)
+	require.NotContains(t, a.Must("groups", "describe", a.id), "gets no tasks")
+	a.Must(a.checkArgs("named-join")...)
+	a.hasTasks(10)
+}
+
 const lateRecords = "windows behind a repartition topic.*--accept-late-records"
 
 // scalesAsPrinted runs the command that a dry run proposes, or the plain one if that needs no further flag.

@@ -24,10 +24,12 @@ func TestUndoOfOrdinaryApplications(t *testing.T) {
 		partitions int32
 		run        func(*ordinary)
 	}{
-		"unlogged table":  {streamsProtocol, "count", 2, undoesAnUnloggedTable},
-		"optimized table": {classic, "count", 2, undoesAnOptimizedTable},
-		"waiting release": {streamsProtocol, "count", 2, undoesAndRollsBack},
-		"final results":   {classic, "final-minutes", 1, undoesBetweenFinalResults},
+		"unlogged table":     {streamsProtocol, "count", 2, undoesAnUnloggedTable},
+		"optimized table":    {classic, "count", 2, undoesAnOptimizedTable},
+		"waiting release":    {streamsProtocol, "count", 2, undoesAndRollsBack},
+		"final results":      {classic, "final-minutes", 1, undoesBetweenFinalResults},
+		"former repartition": {streamsProtocol, "minutes", 2, undoesBesideAFormerBacklog},
+		"logging disabled":   {streamsProtocol, "count", 2, undoesAStoreThatHasStoppedLogging},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -95,6 +97,56 @@ func undoesAndRollsBack(a *ordinary) {
 	a.starts()
 	a.hasTasks(2)
 	a.hasResults("3")
+}
+
+// The last release does not read the repartition topic, so it cannot catch up there.
+func undoesBesideAFormerBacklog(a *ordinary) {
+	a.begins(compactKey)
+	a.scale(4, "--accept-late-records")
+	a.hasTasks(16)
+	a.stops()
+	a.writes(a.id+"-minutes-repartition", "page-%d") // as a stop under load leaves them
+	a.kind = "count"
+	a.starts()
+	a.hasTasks(8)
+	a.countsARound("1")
+	a.stops()
+	a.refuses("unread records.*--repartition minutes=keep", a.undoArgs()...)
+	a.Must(a.undoArgs("--repartition=minutes=keep")...)
+	a.starts("bootstrap.servers=" + a.Kafka.Bootstrap())
+	a.hasTasks(2)
+	a.countsARound("2")
+}
+
+// countsARound writes a round, and waits until each of its keys has a new result with this count.
+func (a *ordinary) countsARound(count string) {
+	output := a.Topic + "-results"
+	from := a.EndOffsets(output)[output][0].Offset
+	a.writes(a.Topic, compactKey)
+	a.Until("the round is counted", func() error {
+		counted := map[string]bool{}
+		for _, r := range a.readAll(a.EndOffsets(output)) {
+			if r.Offset >= from && string(r.Value) == count {
+				counted[string(r.Key)] = true
+			}
+		}
+		return unless(len(counted) == ordinaryKeys, "%d of %d keys have the count %s", len(counted), ordinaryKeys, count)
+	})
+}
+
+// One release adds the store, and the next leaves its changelog behind.
+func undoesAStoreThatHasStoppedLogging(a *ordinary) {
+	a.begins(compactKey)
+	a.scale(4)
+	a.hasTasks(8)
+	for i, kind := range []string{"count+second", "count+unlogged-second"} {
+		a.deploys(kind)
+		a.hasTasks(8)
+		a.countsARound(fmt.Sprint("second", i+1))
+	}
+	a.stops()
+	a.refuses("the store second, which has no changelog.*--accept-state-loss second", a.undoArgs()...)
+	a.Must(a.undoArgs("--accept-state-loss=second")...)
 }
 
 // At the undo only one task has closed the fifth window. No final result may be missing or wrong afterwards.
