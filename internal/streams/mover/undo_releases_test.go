@@ -32,7 +32,7 @@ func withCheckedTable(t *testing.T) *scaled {
 
 // deploysTable lets that release run. changelogs are those that the streams protocol shows besides the former ones.
 func (a *scaled) deploysTable(changelogs ...topology.InternalTopic) {
-	id := [16]byte(a.kafka.TopicInfo("names").TopicID)
+	id := a.kafka.TopicInfo("names").TopicID
 	a.amend(func(r *scale.App) {
 		r.Inputs = slices.Insert(r.Inputs, 0, scale.Input{Topic: "names", ID: id, Partitions: 2})
 	})
