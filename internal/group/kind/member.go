@@ -59,7 +59,7 @@ func (r *LeaderState) LastHeard(mb *Member, delayed bool) (unixMilli int64, sile
 	if mb.Expiry.dueAt == 0 { // its first session has yet to begin
 		return r.Wall, false
 	}
-	ago := r.Now - (mb.Expiry.dueAt - mb.Session)
+	ago := max(0, r.Now-(mb.Expiry.dueAt-mb.Session)) // the deadline of a join may lie beyond a session
 	return r.Wall - ago.Milliseconds(), !delayed && ago >= mb.Session/2
 }
 
