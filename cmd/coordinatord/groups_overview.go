@@ -130,7 +130,7 @@ func (o overview) limit() (limit, next string) {
 	case o.LagError != "" || o.LagSeconds == nil && o.LagPartial:
 		return "not known without the lag", "coordinatord status" + o.connection
 	}
-	return "none; no record has waited for " + behindAfter.String(), "nothing"
+	return "none; its oldest waiting record is less than " + behindAfter.String() + " old", "nothing"
 }
 
 func (o overview) isBehind() bool {

@@ -64,7 +64,7 @@ func (r *laneReport) text() string {
 	switch {
 	case !r.found() || len(r.Notes) > 0:
 	case r.Members == 0 && !r.CheckedOnKafka:
-		verdict += "The daemon can check only a running group: start a consumer first.\n"
+		verdict += "The daemon can check only a running group: start a consumer, or wait until its rebalance has ended.\n"
 	default:
 		verdict += "The daemon has seen nothing that speaks against lanes.\n"
 	}
