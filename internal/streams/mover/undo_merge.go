@@ -91,25 +91,14 @@ func (u *Undo) mergeInput(ctx context.Context, plan *Plan, in Input) error {
 }
 
 // mergeRetired adds the offsets of a source that the last release does not read, and so cannot catch up with. If they cannot be merged, a
-// rollback would read that source again on top of its former stores. So those must stay as they are, which fails the rollback.
+// rollback would skip its records, or read them again on top of its former stores.
 func (u *Undo) mergeRetired(ctx context.Context, plan *Plan, in Input) error {
 	err := u.mergeInput(ctx, plan, in)
-	if err == nil {
+	if err == nil || len(unvouched([]string{in.To.Name}, u.request.Removed)) == 0 {
 		return nil
 	}
-	var flags []string
-	for i := range u.topics {
-		if t := &u.topics[i]; u.isFormer(t) && !t.repartition && u.move.declared(t) != Keep {
-			flags = append(flags, "--store "+t.stem+"=keep")
-		}
-	}
-	if flags != nil {
-		return fmt.Errorf("%w. The last release does not read %s: roll back to one that does, or if no rollback will follow, add %s",
-			err, in.To.Name, strings.Join(flags, " "))
-	}
-	u.warnf("The last release does not read %s. A rollback would skip its records or count them twice, since the offsets of its tasks cannot be merged: %v.",
-		in.To.Name, err)
-	return nil
+	return fmt.Errorf("%w. The last release does not read %s, and a rollback after the undo would skip its records or count them twice. "+
+		"Roll back first and let that release catch up, or if no rollback will follow, add --assume-removed %[2]s", err, in.To.Name)
 }
 
 // refuseUnlogged asks about the stores without a changelog of releases after the last scaling, which has asked about the others.

@@ -35,6 +35,8 @@ type UndoRequest struct {
 	OwnTopics []string
 	// Lost are the stores without a changelog whose entries may be lost; see [Vouched].
 	Lost []string
+	// Removed are the sources of earlier releases that no rollback will read, so their offsets may be lost.
+	Removed []string
 	// AssumeWiped declares that no instance has a state directory.
 	AssumeWiped bool
 	Observer    Observer

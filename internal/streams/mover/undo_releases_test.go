@@ -228,17 +228,22 @@ func TestARepartitionTopicThatTheLastReleaseLacksNeedNotBeMerged(t *testing.T) {
 	require.Equal(t, before, a.ends(pages))
 }
 
-func TestAnUndoMergesNoFormerStoreWithoutTheOffsetsOfItsSource(t *testing.T) {
-	a := withCheckedTable(t)
-	a.deploysTable()
-	a.offsets = a.offsets[:1] // the other task of that partition has read nothing
-	a.amend(func(r *scale.App) { r.Input("orders").Retired = true })
-	a.storeTopology(topology.Subtopology{Sources: []string{"names"}})
-	q := UndoRequest{Lost: []string{"names"}}
-	a.refusesUndo(q, "--store counts=keep")
-	q.Declared.Stores = map[string]Kind{"counts": Keep}
-	a.refusesUndo(q, "--store hourly=keep")
-	q.Declared.Stores["hourly"], a.state = Keep, nil
-	require.Contains(t, fmt.Sprint(a.undoesBesideOthers(q).Warnings), "The last release does not read orders")
-	require.Len(t, a.ends(counts), 4, "so a rollback fails")
+func TestAnUndoAsksBeforeItDropsTheOffsetsOfARetiredSource(t *testing.T) {
+	for _, classic := range []bool{false, true} {
+		t.Run(fmt.Sprint("classic=", classic), func(t *testing.T) {
+			a := withCheckedTable(t)
+			a.deploysTable()
+			a.offsets = a.offsets[:1] // the other task of that partition has read nothing
+			a.amend(func(r *scale.App) { r.Input("orders").Retired = true })
+			a.storeTopology(topology.Subtopology{Sources: []string{"names"}})
+			if classic {
+				a.stored = nil
+			}
+			q := UndoRequest{Lost: []string{"names"}, Removed: []string{"names"}}
+			a.refusesUndo(q, "add --assume-removed orders")
+			q.Removed = []string{"names,orders"}
+			a.undoesBesideOthers(q)
+			require.Len(t, a.ends(counts), 2)
+		})
+	}
 }

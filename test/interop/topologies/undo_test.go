@@ -64,6 +64,8 @@ func (r *run) streamsUndo(flags ...string) (refusal string) {
 			if r.subject.settings["processing.guarantee"] == "exactly_once_v2" {
 				answers = append(answers, "--assume-read-committed")
 			}
+		} else if _, rest, asks := strings.Cut(line, "add --assume-removed "); asks { // no rollback follows a merge
+			answers = append(answers, "--assume-removed="+strings.TrimSpace(rest))
 		} else if _, rest, asks := strings.Cut(line, "if it is this application's, add "); asks { // no other id begins with the subject's
 			flag, value, _ := strings.Cut(strings.TrimSpace(rest), " ")
 			answers = append(answers, flag+"="+strings.TrimSuffix(value, ", window or session")) // only a growth needs the true kind
