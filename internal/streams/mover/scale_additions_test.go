@@ -1,6 +1,7 @@
 package mover
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -160,6 +161,17 @@ func TestTheReleaseThatWasScaledAddsNothing(t *testing.T) {
 			a.declared.Stores["minutes"], a.request.Vouched.Lost = KeyValue, []string{"minutes"}
 			return a
 		},
+		"a sink to the source of a store without a changelog": func(t *testing.T) *scaled {
+			t.Helper()
+			a, _, second := newChain(t)
+			a.reads("names", by(page))
+			second.Sources = []string{"names"}
+			_, store, _ := strings.Cut(line(1, "Source: own (topics: [names])", inMinutes), "\n")
+			a.isDescribed(line(0, fromOrders, toPages), line(1, fromPages, "Sink: back (topic: names)")+store)
+			a.declared.Stores["minutes"], a.request.Vouched.Lost = KeyValue, []string{"minutes"}
+			a.request.Inputs = map[string]Kind{"names": KeyValue}
+			return a
+		},
 		"a named join of an optimized table": func(t *testing.T) *scaled {
 			t.Helper()
 			a, _, second := newChain(t)
@@ -218,10 +230,36 @@ func TestANewSinkToTheSourceOfOldWindowsNeedsConsent(t *testing.T) {
 	t.Run("kept", func(t *testing.T) {
 		defer a.restore(a.record())
 		a.amend(func(r *scale.App) { r.Input("orders").Kept = 1 })
-		require.Equal(t, scale.Traits{{Kind: scale.Writes, Name: "orders", Topics: []string{"orders"}}}, a.verdict(d).Waiting)
+		require.Equal(t, scale.Traits{{Kind: scale.Writes, Name: "orders from divided tasks", Topics: []string{"hourly"}}}, a.verdict(d).Waiting)
 	})
 	a.refuses(2, "the store hourly has windows behind a repartition topic")
 	a.request.AcceptLate = true
 	a.scales(2)
 	require.Empty(t, a.verdict(d).Waiting)
+}
+
+func TestADividedWriterBesideAKeptOneNeedsConsent(t *testing.T) {
+	a := newScaled(t, 2)
+	a.stored.Subtopologies[0].Changelogs[1].Configs = []topology.Config{{Key: "cleanup.policy", Value: windows}}
+	a.scales(2)
+	a.createNames(2, "key-%d")
+	a.topic("refunds", 2, "delete")
+	d := a.description()
+	writes := func(id int, source string) {
+		a.isDescribed(line(id, "Source: from-"+source+" (topics: ["+source+"])", "Sink: of-"+source+" (topic: orders)"))
+		d.Subtopologies = append(d.Subtopologies, a.request.Description.Subtopologies...)
+		a.stored.Subtopologies = append(a.stored.Subtopologies, topology.Subtopology{ID: strconv.Itoa(id), Sources: []string{source}})
+		a.request.Description = d
+	}
+	writes(1, "names")
+	a.request.Inputs = map[string]Kind{"orders": KeyValue, "names": Keep}
+	a.scales(2)
+	require.Empty(t, a.verdict(d).Waiting)
+
+	writes(2, "refunds")
+	require.Equal(t, "a sink to its own input orders from divided tasks", a.verdict(d).Waiting.String())
+	a.refuses(2, "the store hourly has windows behind a repartition topic")
+	a.request.AcceptLate = true
+	a.scales(2)
+	require.Empty(t, a.verdict(d).Added)
 }

@@ -44,10 +44,13 @@ func (s *Scaling) scaledReleases() scale.Releases {
 	d := s.move.described
 	traits := release.OfDescription(s.name, d)
 	topics := slices.Concat(s.topics, s.kept)
+	after := s.wanted.Clone() // with the former factor, a kept source would count as multiplied
+	after.Factor = s.request.Factor
 	var remaining []string // the stores that may keep their entries
 	for i := range d.Subtopologies {
 		sub := &d.Subtopologies[i]
 		for _, store := range sub.Stores() {
+			traits = traits.With(release.DividedSinks(after, d, store)...)
 			if t := find(topics, release.Changelog(s.name, store)); t != nil && t.showsWindows() {
 				traits = traits.With(release.WindowsOf(s.name, t.Name, sub.Inputs()))
 			}
@@ -204,6 +207,7 @@ func (c *releaseCheck) examineWindows(ctx context.Context, sub *description.Subt
 		logged := c.details.Has(name) && !hides // otherwise an earlier release has left that changelog
 		restored := c.move.topology != nil && release.RestoresFrom(c.move.topology, sub.MayRestoreFrom(store))
 		known := !hides && (c.checked.Covers(trait) || !logged && (restored || c.checked.Covers(hidden)))
+		c.passed = append(c.passed, release.DividedSinks(c.next, d, store)...)
 		settled := known && !windowed && !c.getsNewRecords(store)
 		if settled && (!logged || !c.App.IsNewChangelog(name)) { // the settings of a new changelog may disprove its windows
 			continue
@@ -240,14 +244,11 @@ func (c *releaseCheck) examineWindows(ctx context.Context, sub *description.Subt
 	return nil
 }
 
-// getsNewRecords reports whether a new input, or a new sink to an input, lies before a store.
+// getsNewRecords reports whether a new input, or a new sink of multiplied tasks to an input, lies before a store.
 func (c *releaseCheck) getsNewRecords(store string) bool {
 	d := c.move.described
 	isNew := func(topic string) bool { return !c.checked.Covers(scale.Trait{Kind: scale.Reads, Name: topic}) }
-	hasNewSink := func(source string) bool {
-		return slices.Contains(d.Outputs(), source) && !c.checked.Covers(scale.Trait{Kind: scale.Writes, Name: source})
-	}
-	return slices.ContainsFunc(d.Before(store), isNew) || slices.ContainsFunc(c.sourcesAmong(release.Reaching(d, store)), hasNewSink)
+	return slices.ContainsFunc(d.Before(store), isNew) || release.DividedSinks(c.next, d, store).Beyond(c.checked) != nil
 }
 
 // orKeep adds the flags to a refusal that ends if some topics keep their tasks, unless one of them is divided already.

@@ -151,6 +151,7 @@ func TestAScalingRemembersAStoreWithoutAChangelogUnlessItsLossIsAccepted(t *test
 	cache := scale.Trait{Kind: scale.Forgets, Name: "cache"}
 	s := &Scaling{name: "app", KnowsUndo: true, App: &scale.App{Releases: scale.Releases{Checked: scale.Traits{cache}}}}
 	s.move.described = describe(map[string]string{"orders": "0"}, map[string][]string{"cache": {"orders"}})
+	s.wanted = s.App.Clone()
 	require.True(t, s.scaledReleases().Checked.Covers(cache))
 	s.request.Vouched.Lost = []string{"cache"}
 	require.False(t, s.scaledReleases().Checked.Covers(cache))

@@ -98,7 +98,7 @@ func OfStreamsGroup(app *scale.App, t *topology.Topology, sent []*description.De
 				})
 			c.add(WindowsOf(app.Name, log.Name, sub.Inputs()), late && !app.AcceptsLate)
 			for _, d := range described {
-				c.sinksBeforeWindows(app, d, storeOf(app.Name, d, log.Name))
+				c.sinksBefore(app, d, storeOf(app.Name, d, log.Name))
 			}
 		}
 	}
@@ -118,30 +118,30 @@ func (c *collector) stores(app *scale.App, d *description.Description, sub *desc
 		c.add(scale.Trait{Kind: scale.Meets, Topics: meeting}, slices.ContainsFunc(meeting, mayDiffer) && !app.KeepsWhole(sub.Inputs()))
 		if sub.MayHaveWindows(store) && hides(store) {
 			c.add(Hidden(d, store), LateThrough(app, d, store) != "" && !app.AcceptsLate)
+			c.sinksBefore(app, d, store)
 		}
 	}
 }
 
-// sinksBeforeWindows marks the sinks as risky through which the records of multiplied tasks reach the windows of a store. The trait of
-// those windows does not change with a sink to a source, since it has only repartition topics.
-func (c *collector) sinksBeforeWindows(app *scale.App, d *description.Description, store string) {
-	if app.AcceptsLate {
-		return
-	}
-	reaching := Reaching(d, store)
-	for _, t := range c.all {
-		if t.Kind == scale.Writes && slices.Contains(reaching, t.Name) && slices.ContainsFunc(d.Upstream(t.Name), app.Multiplies) {
-			c.risky = append(c.risky, t)
-		}
+// sinksBefore adds the [DividedSinks] of a store that may have windows.
+func (c *collector) sinksBefore(app *scale.App, d *description.Description, store string) {
+	for _, t := range DividedSinks(app, d, store) {
+		c.add(t, !app.AcceptsLate)
 	}
 }
 
-// Reaching returns the topics whose records reach a store, also by way of others.
-func Reaching(d *description.Description, store string) (topics []string) {
-	for _, topic := range d.Before(store) {
-		topics = append(append(topics, topic), d.Upstream(topic)...)
+// DividedSinks returns a trait for each source that multiplied tasks write, and whose records reach a store. Neither the trait of the store's
+// windows nor that of the sink changes when such tasks join kept writers. This one has the store in place of topics, and a name that no
+// topic can have. It names no writer, so that a shift of generated names adds nothing.
+func DividedSinks(app *scale.App, d *description.Description, store string) (traits scale.Traits) {
+	for _, input := range d.Before(store) {
+		for _, topic := range append(d.Upstream(input), input) {
+			if !scale.IsRepartitionTopic(app.Name, topic) && slices.ContainsFunc(d.Upstream(topic), app.Multiplies) {
+				traits = traits.With(scale.Trait{Kind: scale.Writes, Name: topic + " from divided tasks", Topics: []string{store}})
+			}
+		}
 	}
-	return topics
+	return traits
 }
 
 // RestoresFrom reports whether an input is the changelog of a table, by topology.optimization.
