@@ -21,7 +21,7 @@ const (
 	Joins                        // the Topics are joined
 	Windows                      // Name is the changelog of windows or versions, whose tasks read the repartition Topics
 	Runs                         // Name stands for a processor of an unknown kind, whose tasks read the Topics
-	Writes                       // the application writes its source Name, whose tasks read the Topics
+	Writes                       // the application writes its source Name, whose tasks read the Topics; see also release.DividedSinks
 	Forgets                      // Name is a store that a release has added to divided tasks, and that had no changelog then
 	Meets                        // the keys of the Topics meet in a store, even if that is only one topic
 	Hides                        // Name is a store without a changelog that would show windows, and its records come through the own Topics
