@@ -93,12 +93,15 @@ func (u *Undo) mergeInput(ctx context.Context, plan *Plan, in Input) error {
 // mergeRetired adds the offsets of a source that the last release does not read, and so cannot catch up with. If they cannot be merged, a
 // rollback would skip its records, or read them again on top of its former stores.
 func (u *Undo) mergeRetired(ctx context.Context, plan *Plan, in Input) error {
-	err := u.mergeInput(ctx, plan, in)
+	err := fmt.Errorf("%s has got more partitions since it was last read", in.To.Name)
+	if len(u.details[in.To.Name].Partitions) == int(in.To.Partitions) {
+		err = u.mergeInput(ctx, plan, in)
+	}
 	if err == nil || len(unvouched([]string{in.To.Name}, u.request.Removed)) == 0 {
 		return nil
 	}
 	return fmt.Errorf("%w. The last release does not read %s, and a rollback after the undo would skip its records or count them twice. "+
-		"Roll back first and let that release catch up, or if no rollback will follow, add --assume-removed %[2]s", err, in.To.Name)
+		"Roll back before the undo, or if no rollback will follow, add --assume-removed %[2]s", err, in.To.Name)
 }
 
 // refuseUnlogged asks about the stores without a changelog of releases after the last scaling, which has asked about the others.

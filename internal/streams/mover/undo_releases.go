@@ -117,11 +117,11 @@ func (u *Undo) sizeWithFormer(ctx context.Context, admin *kadm.Client, topics []
 	return err
 }
 
-// retiredInputs returns the sources that only an earlier release has read, unless they have changed since.
+// retiredInputs returns the sources that only an earlier release has read, at their sizes of that time. Those that were deleted since have
+// no offsets to keep.
 func (u *Undo) retiredInputs() (inputs []Input) {
 	for _, in := range u.App.Inputs {
-		d := u.details[in.Topic]
-		if in.Retired && !in.Repartition && u.move.moving(in.Topic) == nil && d.ID == in.ID && len(d.Partitions) == int(in.Partitions) {
+		if in.Retired && !in.Repartition && u.move.moving(in.Topic) == nil && u.details[in.Topic].ID == in.ID {
 			whole := view.Whole(in.Topic, in.Partitions)
 			inputs = append(inputs, Input{From: cmp.Or(u.App.View(in.Topic), whole), To: whole})
 		}

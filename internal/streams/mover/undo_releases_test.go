@@ -216,7 +216,7 @@ func TestARepartitionTopicThatTheLastReleaseLacksNeedNotBeMerged(t *testing.T) {
 	a.scales(2)
 	a.stops()
 	a.store("pages"+repartition, 2, "delete", by(page))
-	id := [16]byte(a.kafka.TopicInfo(pages).TopicID)
+	id := a.kafka.TopicInfo(pages).TopicID
 	a.amend(func(r *scale.App) {
 		r.Inputs = slices.Insert(r.Inputs, 0, scale.Input{Topic: pages, ID: id, Partitions: 2, Repartition: true, Retired: true})
 	})
@@ -246,4 +246,17 @@ func TestAnUndoAsksBeforeItDropsTheOffsetsOfARetiredSource(t *testing.T) {
 			require.Len(t, a.ends(counts), 2)
 		})
 	}
+}
+
+func TestAnUndoAsksAboutARetiredSourceThatHasGrown(t *testing.T) {
+	a := withCheckedTable(t)
+	a.deploysTable()
+	a.amend(func(r *scale.App) { r.Input("orders").Retired = true })
+	a.storeTopology(topology.Subtopology{Sources: []string{"names"}})
+	_, err := a.admin.UpdatePartitions(t.Context(), 3, "orders")
+	require.NoError(t, err)
+	q := UndoRequest{Lost: []string{"names"}}
+	a.refusesUndo(q, "add --assume-removed orders")
+	q.Removed = []string{"orders"}
+	a.undoesBesideOthers(q)
 }
