@@ -143,9 +143,9 @@ func (rep *Reporter) subscribers(group, topic string) (n int) {
 		if im == nil {
 			return
 		}
-		all := im.IsStreams() && im.Subscribed().Has(topic) // they share one topology
+		byGroup := im.Subscribed().Has(topic) // members that share a topology have no topics of their own
 		for i := range im.Members {
-			if all || slices.Contains(im.TopicsOf(i), topic) {
+			if own := im.TopicsOf(i); slices.Contains(own, topic) || len(own) == 0 && byGroup {
 				n++
 			}
 		}
