@@ -115,6 +115,9 @@ func samples() map[string]Record {
 		Unchecked: scale.Traits{{Kind: scale.Stores, Name: "billing-sums-changelog"}}, Described: true, RefusedBy: "member", RefusedIn: 7,
 	}
 	all["scaled_app_checked"] = checked
+	fed := scaledAppSample()
+	fed.Releases.Checked = scale.Traits{{Kind: scale.Feeds, Name: "hourly", Topics: []string{"orders"}}}
+	all["scaled_app_fed"] = fed
 	all["home"] = homeSample()
 	marked := homeSample()
 	marked.Mark = 1764442700000123456

@@ -230,7 +230,7 @@ func TestANewSinkToTheSourceOfOldWindowsNeedsConsent(t *testing.T) {
 	t.Run("kept", func(t *testing.T) {
 		defer a.restore(a.record())
 		a.amend(func(r *scale.App) { r.Input("orders").Kept = 1 })
-		require.Equal(t, scale.Traits{{Kind: scale.Writes, Name: "orders from divided tasks", Topics: []string{"hourly"}}}, a.verdict(d).Waiting)
+		require.Equal(t, scale.Traits{{Kind: scale.Feeds, Name: "hourly", Topics: []string{"orders"}}}, a.verdict(d).Waiting)
 	})
 	a.refuses(2, "the store hourly has windows behind a repartition topic")
 	a.request.AcceptLate = true

@@ -131,13 +131,13 @@ func (c *collector) sinksBefore(app *scale.App, d *description.Description, stor
 }
 
 // DividedSinks returns a trait for each source that multiplied tasks write, and whose records reach a store. Neither the trait of the store's
-// windows nor that of the sink changes when such tasks join kept writers. This one has the store in place of topics, and a name that no
-// topic can have. It names no writer, so that a shift of generated names adds nothing.
+// windows nor that of the sink changes when such tasks join kept writers. This one names no writer, so that a shift of generated
+// names adds nothing.
 func DividedSinks(app *scale.App, d *description.Description, store string) (traits scale.Traits) {
 	for _, input := range d.Before(store) {
 		for _, topic := range append(d.Upstream(input), input) {
 			if !scale.IsRepartitionTopic(app.Name, topic) && slices.ContainsFunc(d.Upstream(topic), app.Multiplies) {
-				traits = traits.With(scale.Trait{Kind: scale.Writes, Name: topic + " from divided tasks", Topics: []string{store}})
+				traits = traits.With(scale.Trait{Kind: scale.Feeds, Name: store, Topics: []string{topic}})
 			}
 		}
 	}

@@ -21,10 +21,11 @@ const (
 	Joins                        // the Topics are joined
 	Windows                      // Name is the changelog of windows or versions, whose tasks read the repartition Topics
 	Runs                         // Name stands for a processor of an unknown kind, whose tasks read the Topics
-	Writes                       // the application writes its source Name, whose tasks read the Topics; see also release.DividedSinks
+	Writes                       // the application writes its source Name, whose tasks read the Topics
 	Forgets                      // Name is a store that a release has added to divided tasks, and that had no changelog then
 	Meets                        // the keys of the Topics meet in a store, even if that is only one topic
 	Hides                        // Name is a store without a changelog that would show windows, and its records come through the own Topics
+	Feeds                        // multiplied tasks write the source in Topics, whose records reach the store Name
 )
 
 // A Trait is one thing that a release does, and that can matter once its tasks are divided.
@@ -60,6 +61,8 @@ func (t Trait) String() string {
 		return "a store for the keys of " + strings.Join(t.Topics, " and ")
 	case Hides:
 		return "the store " + t.Name + " with perhaps windows and no changelog"
+	case Feeds:
+		return "a sink to its own input " + strings.Join(t.Topics, " and ") + " from divided tasks"
 	}
 	return "something unknown"
 }
@@ -157,6 +160,6 @@ func (ts Traits) size() (bytes int) {
 func (ts Traits) valid() bool {
 	illegal := func(topic string) bool { return !topicname.Legal(topic) }
 	return ts.size() <= maxTraitBytes && ts.Equal(ts.With()) && !slices.ContainsFunc(ts, func(t Trait) bool {
-		return t.Kind < Reads || t.Kind > Hides || slices.ContainsFunc(t.Topics, illegal)
+		return t.Kind < Reads || t.Kind > Feeds || slices.ContainsFunc(t.Topics, illegal)
 	})
 }
