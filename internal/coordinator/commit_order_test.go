@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -17,11 +18,14 @@ func TestADelayedCommitDoesNotUndoALaterOne(t *testing.T) {
 		bubble.Run(t, func(t *testing.T) {
 			slow := commitRequest("g", "", -1, "orders", 0, 25)
 			w := newWorld(t, func(c *Config) {
-				c.Admit = func(_ context.Context, msg kmsg.Request) bool {
+				c.Admit = func(_ context.Context, msg kmsg.Request) image.Code {
 					if msg == slow {
 						time.Sleep(time.Second)
 					}
-					return msg != slow || admitted
+					if msg != slow || admitted {
+						return image.None
+					}
+					return image.NotCoordinator
 				}
 			}).lead()
 			first := make(chan reply, 1)

@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/group"
 	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 )
 
 // Config configures a [Loop]. Group, Topics, Offsets, Logger and Metrics are required.
@@ -46,8 +47,8 @@ type Config struct {
 	Prover Prover
 	// Adopter lets empty groups begin at Kafka's offsets; nil: Kafka's groups are ignored.
 	Adopter Adopter
-	// Admit is asked after the Adopter, and may block. A request that it refuses has to be repeated. nil: it admits all.
-	Admit func(context.Context, kmsg.Request) bool
+	// Admit is asked after the Adopter, and may block. It returns [image.None], or the retriable error of a refusal. nil: it admits all.
+	Admit func(context.Context, kmsg.Request) image.Code
 	// Advancer verifies the advanced offsets of views for OffsetFetch; nil: there are no views.
 	Advancer *Advancer
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 	"github.com/coordinatord/coordinatord/internal/group/image"
-	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
 
@@ -119,21 +118,13 @@ func TestTopicThatMatchesAgainIsAssignedUnderItsNewID(t *testing.T) {
 	})
 }
 
-// A gateway that knows of a hand-over postpones a joining heartbeat. One that it passed a moment earlier gets the same response.
-func TestAJoinThatMeetsAHandOverIsPostponed(t *testing.T) {
-	for phase, want := range map[home.Phase]image.Code{
-		home.Guarded:   image.CoordinatorLoadInProgress, // the record of the return is being stored
-		home.Returning: image.CoordinatorLoadInProgress,
-		home.OnKafka:   image.NotCoordinator,
-	} {
+func TestAJoinThatIsNotAdmittedGetsTheErrorOfItsRefusal(t *testing.T) {
+	for _, want := range []image.Code{image.CoordinatorLoadInProgress, image.NotCoordinator} {
 		bubble.Run(t, func(t *testing.T) {
-			w := newWorld(t, func(c *Config) { c.Admit = func(context.Context, kmsg.Request) bool { return false } }).lead()
-			w.apply(&image.Home{Group: "g", Record: home.Record{}.Successor(phase, time.Now().UnixMilli())})
-			require.Equal(t, phase, w.loop.Home("g").Phase)
-			require.EqualValues(t, want, get[*kmsg.ConsumerGroupHeartbeatResponse](t, w.consumerBeat(0, "orders")).ErrorCode, phase)
+			w := newWorld(t, func(c *Config) { c.Admit = func(context.Context, kmsg.Request) image.Code { return want } }).lead()
+			require.EqualValues(t, want, get[*kmsg.ConsumerGroupHeartbeatResponse](t, w.consumerBeat(0, "orders")).ErrorCode)
 			streams := w.send(&kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: "m"}, 0)
-			require.EqualValues(t, want, get[*kmsg.StreamsGroupHeartbeatResponse](t, streams).ErrorCode, phase)
-			require.EqualValues(t, image.NotCoordinator, get[*kmsg.ConsumerGroupHeartbeatResponse](t, w.consumerBeat(3)).ErrorCode, "a member")
+			require.EqualValues(t, want, get[*kmsg.StreamsGroupHeartbeatResponse](t, streams).ErrorCode)
 		})
 	}
 }

@@ -63,9 +63,11 @@ func (l *Loop) Serve(c Call) {
 		return
 	}
 	l.outsiders.note(c.Msg, c.ClientID)
-	if l.cfg.Admit != nil && !l.cfg.Admit(l.ctx, c.Msg) {
-		l.refuse(r, l.unadmitted(c.Msg))
-		return
+	if l.cfg.Admit != nil {
+		if code := l.cfg.Admit(l.ctx, c.Msg); code != image.None {
+			l.refuse(r, code)
+			return
+		}
 	}
 	if !l.followNames(r, c.Msg, c.ClientID) {
 		return
@@ -94,16 +96,6 @@ func (l *Loop) Serve(c Call) {
 func (l *Loop) refuse(r *Request, code image.Code) {
 	l.cfg.Metrics.countResponse(r.Key, code)
 	r.To.Reply(r.Fail(code))
-}
-
-// unadmitted returns the error of a request that [Config.Admit] has refused. A joining heartbeat whose group stays on the daemon has met
-// the end of the guard member, and has no other coordinator to look for.
-func (l *Loop) unadmitted(msg kmsg.Request) image.Code {
-	groups, use := groupsOf(nil, msg)
-	if use == ToJoin && msg.Key() != int16(kmsg.JoinGroup) && !l.Home(groups[0]).Phase.AtKafka() {
-		return image.CoordinatorLoadInProgress
-	}
-	return image.NotCoordinator
 }
 
 // lookups saves each commit the allocation of its [protocol.Question].

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/test/bubble"
 )
@@ -56,7 +57,7 @@ func TestANewLeaderLooksForTheGuardMemberBeforeItGrantsPartitions(t *testing.T) 
 				bubble.Run(t, func(t *testing.T) {
 					l := newlyElected(t)
 					began, admitted := time.Now(), make(chan bool, 1)
-					go func() { admitted <- l.Admit(t.Context(), req) }()
+					go func() { admitted <- l.Admit(t.Context(), req) == image.None }()
 					time.Sleep(lookup)
 					require.Empty(t, admitted)
 					finding.apply(l)
@@ -72,9 +73,9 @@ func TestANewLeaderDoesNotHoldUpMembersWithPartitions(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		l := newlyElected(t)
 		began := time.Now()
-		require.True(t, l.Admit(t.Context(), fullHeartbeat(3, 0)))
-		require.True(t, l.Admit(t.Context(), &kmsg.HeartbeatRequest{Group: "g", Generation: 3}))
-		require.True(t, l.Admit(t.Context(), &kmsg.OffsetCommitRequest{Group: "g", Generation: 3}))
+		require.Equal(t, image.None, l.Admit(t.Context(), fullHeartbeat(3, 0)))
+		require.Equal(t, image.None, l.Admit(t.Context(), &kmsg.HeartbeatRequest{Group: "g", Generation: 3}))
+		require.Equal(t, image.None, l.Admit(t.Context(), &kmsg.OffsetCommitRequest{Group: "g", Generation: 3}))
 		require.Zero(t, time.Since(began))
 	})
 }
@@ -83,13 +84,13 @@ func TestAGatewayThatHasNotSeenAnUnguardedReturnGetsNoAssignment(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		l := newlyElected(t)
 		l.enter(home.Returning)
-		require.False(t, l.Admit(t.Context(), fullHeartbeat(3)))
+		require.Equal(t, image.NotCoordinator, l.Admit(t.Context(), fullHeartbeat(3)))
 
 		acknowledgement := fullHeartbeat(3)
 		acknowledgement.RebalanceTimeoutMillis = -1
-		require.True(t, l.Admit(t.Context(), acknowledgement))
+		require.Equal(t, image.None, l.Admit(t.Context(), acknowledgement))
 
 		time.Sleep(time.Second)
-		require.True(t, l.Admit(t.Context(), fullHeartbeat(3)), "the gateway needs the response to note the revocation")
+		require.Equal(t, image.None, l.Admit(t.Context(), fullHeartbeat(3)), "the gateway needs the response to note the revocation")
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/group/event"
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 )
 
@@ -20,56 +21,75 @@ const (
 
 // Admit is for [coordinator.Config]. It refuses the requests of a gateway that has an old record, and lets a starting group
 // wait for its guard member. A classic member waits in SyncGroup, so that the initial rebalance delays of both sides overlap.
-func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) bool {
+func (d *Driver) Admit(ctx context.Context, msg kmsg.Request) image.Code {
 	switch req := msg.(type) {
 	case *kmsg.JoinGroupRequest:
 		d.awaitPark(ctx, req.Group)
-		return !d.staysOnKafka(req) && d.admitJoin(req.Group, msg)
+		return redirectIf(d.staysOnKafka(req) || d.admitJoin(req.Group, msg) != image.None)
 	case *kmsg.SyncGroupRequest:
 		if req.Generation <= 0 { // no assignment has such a generation
-			return !d.atKafka(req.Group)
+			return redirectIf(d.atKafka(req.Group))
 		}
-		admitted := d.awaitGuard(ctx, req.Group)
-		if admitted {
-			d.awaitHoldings(ctx, req)
+		if d.awaitGuard(ctx, req.Group) != image.None {
+			return image.NotCoordinator
 		}
-		return admitted
+		d.awaitHoldings(ctx, req)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		if req.MemberEpoch == event.EpochJoin {
 			d.awaitPark(ctx, req.Group)
-			return d.admitJoin(req.Group, msg) && d.awaitGuard(ctx, req.Group)
+			if code := d.admitJoin(req.Group, msg); code != image.None {
+				return code
+			}
+			return d.awaitGuard(ctx, req.Group)
 		}
 		if regains(req) {
-			return d.admitRegain(ctx, req.Group)
+			return redirectIf(!d.admitRegain(ctx, req.Group))
 		}
 		if req.MemberEpoch < 0 {
 			d.noteLeave(req.Group)
 		}
-		return !d.atKafka(req.Group)
+		return redirectIf(d.atKafka(req.Group))
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return d.admitStreams(ctx, req)
 	case *kmsg.HeartbeatRequest:
-		return !d.atKafka(req.Group)
+		return redirectIf(d.atKafka(req.Group))
 	case *kmsg.LeaveGroupRequest:
 		d.noteLeave(req.Group)
-		return !d.atKafka(req.Group)
+		return redirectIf(d.atKafka(req.Group))
 	case *kmsg.OffsetCommitRequest:
 		if req.Generation < 0 {
 			d.awaitReturn(ctx, req.Group)
 		}
-		return !d.atKafka(req.Group)
+		return redirectIf(d.atKafka(req.Group))
 	case *kmsg.TxnOffsetCommitRequest:
 		d.noteProducer(req)
-		return !d.atKafka(req.Group)
+		return redirectIf(d.atKafka(req.Group))
 	case *kmsg.OffsetDeleteRequest:
 		d.awaitReturn(ctx, req.Group)
-		return !d.atKafka(req.Group)
+		return redirectIf(d.atKafka(req.Group))
 	case *kmsg.OffsetFetchRequest:
-		return d.admitFetch(req)
+		return redirectIf(!d.admitFetch(req))
 	case *kmsg.DeleteGroupsRequest: // the copy of a group on Kafka may go, unless a takeover is filling it
-		return !slices.ContainsFunc(req.Groups, func(group string) bool { return d.loop.Home(group).Phase == home.TakingOver })
+		return redirectIf(slices.ContainsFunc(req.Groups, func(group string) bool { return d.loop.Home(group).Phase == home.TakingOver }))
 	}
-	return true
+	return image.None
+}
+
+// redirectIf returns the error that makes a refused client look for its coordinator again.
+func redirectIf(refused bool) image.Code {
+	if refused {
+		return image.NotCoordinator
+	}
+	return image.None
+}
+
+// joinRefusal returns the error of a joining heartbeat that is refused in a phase. If its group stays on the daemon, it has met the end
+// of the guard member, and has no other coordinator to look for.
+func joinRefusal(phase home.Phase) image.Code {
+	if phase.AtKafka() {
+		return image.NotCoordinator
+	}
+	return image.CoordinatorLoadInProgress
 }
 
 func (d *Driver) atKafka(group string) bool { return d.loop.Home(group).Phase.AtKafka() }
@@ -85,26 +105,26 @@ func (d *Driver) awaitReturn(ctx context.Context, group string) {
 	}
 }
 
-func (d *Driver) admitJoin(group string, msg kmsg.Request) bool {
+func (d *Driver) admitJoin(group string, msg kmsg.Request) image.Code {
 	switch phase := d.loop.Home(group).Phase; {
 	case phase.AtKafka() || phase.Revokes():
-		return false
+		return joinRefusal(phase)
 	case phase == home.None && (group == "" || !d.guardsAll()):
-		return true
+		return image.None
 	}
 	joining := joiner{group: d.joiningGroup(msg), kind: joiningKind(msg), at: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.startLocked(group); r != nil {
-		if r.closing || d.loop.Home(group).Phase.Revokes() {
-			return false
+		if phase := d.loop.Home(group).Phase; r.closing || phase.Revokes() {
+			return joinRefusal(phase)
 		}
 		r.joiner = joining
 		r.maxSync = syncPatience(msg)
 		r.beginWait()
 		await.Signal(r.wake)
 	}
-	return true
+	return image.None
 }
 
 // syncPatience returns how long the SyncGroup after a join may be held, or 0. The member's timeouts run meanwhile.
@@ -147,17 +167,17 @@ func (r *runner) checkJoiner(ctx context.Context) {
 	}
 }
 
-func (d *Driver) awaitGuard(ctx context.Context, group string) bool {
+func (d *Driver) awaitGuard(ctx context.Context, group string) image.Code {
 	began := time.Now()
 	d.awaitResume(ctx, group)
 	for {
 		changed := d.nextChange(group)
 		phase := d.loop.Home(group).Phase
 		if !d.leads.Load() || phase.Grants(d.pool.Status(group).Held, d.goesUnguarded(group, time.Since(began))) { // the loop declines on a follower
-			return true
+			return image.None
 		}
 		if phase != home.None && phase != home.Unguarded || !awaitChange(ctx, changed) {
-			return false
+			return joinRefusal(phase)
 		}
 	}
 }

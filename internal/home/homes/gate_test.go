@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/group/image"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/home/handover"
 	"github.com/coordinatord/coordinatord/test/bubble"
@@ -27,7 +28,7 @@ func TestAJoinIsNeverAdmittedToAnEmptyGroupThatThenCloses(t *testing.T) {
 				view := &handover.View{Record: l.loop.Home(r.group)}
 				closing := &handover.Action{Op: handover.Store, Record: view.Record.Successor(home.Returning, time.Now().UnixMilli())}
 
-				join := func() bool { return l.admitJoin(r.group, &kmsg.JoinGroupRequest{Group: r.group}) }
+				join := func() bool { return l.admitJoin(r.group, &kmsg.JoinGroupRequest{Group: r.group}) == image.None }
 				admitted := joinsFirst && join()
 				l.log.hold(true)
 				var closed sync.WaitGroup
@@ -40,6 +41,29 @@ func TestAJoinIsNeverAdmittedToAnEmptyGroupThatThenCloses(t *testing.T) {
 				require.Equal(t, joinsFirst, admitted)
 				require.Equal(t, !joinsFirst, l.loop.Home(r.group).Phase == home.Returning)
 			})
+		})
+	}
+}
+
+// A gateway that knows of a hand-over postpones a joining heartbeat. One that it passed a moment earlier gets the same response.
+func TestAJoinThatMeetsAHandOverIsPostponed(t *testing.T) {
+	for phase, want := range map[home.Phase]image.Code{
+		home.Guarded:   image.CoordinatorLoadInProgress, // the record of the return is being stored
+		home.Returning: image.CoordinatorLoadInProgress,
+		home.OnKafka:   image.NotCoordinator,
+	} {
+		bubble.Run(t, func(t *testing.T) {
+			l, ctx := newBusyLeader(t), t.Context()
+			l.term = ctx
+			l.runners["g"] = &runner{Driver: l.Driver, group: "g", wake: make(chan struct{}, 1), closing: phase == home.Guarded}
+			l.enter(phase)
+			require.Equal(t, phase, l.loop.Home("g").Phase)
+			require.Equal(t, want, l.Admit(ctx, fullHeartbeat(0)), phase)
+			require.Equal(t, want, l.Admit(ctx, &kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: "m"}), phase)
+			require.Equal(t, image.NotCoordinator, l.Admit(ctx, &kmsg.JoinGroupRequest{Group: "g", ProtocolType: "consumer"}), "a classic join")
+			if phase != home.Guarded {
+				require.Equal(t, image.NotCoordinator, l.Admit(ctx, fullHeartbeat(3)), "a member")
+			}
 		})
 	}
 }

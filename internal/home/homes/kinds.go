@@ -102,17 +102,21 @@ func (d *Driver) staysOnKafka(req *kmsg.JoinGroupRequest) bool {
 
 // admitStreams lets a starting streams group wait for its guard member. That in turn needs the internal topics, which the daemon creates
 // in response to a join. So a join passes while one is missing, since it cannot get a task, and the member's next heartbeat waits.
-func (d *Driver) admitStreams(ctx context.Context, req *kmsg.StreamsGroupHeartbeatRequest) bool {
-	switch joins := req.MemberEpoch == event.EpochJoin; {
+func (d *Driver) admitStreams(ctx context.Context, req *kmsg.StreamsGroupHeartbeatRequest) image.Code {
+	switch {
 	case req.MemberEpoch < 0:
 		d.noteLeave(req.Group)
-	case joins && !d.admitJoin(req.Group, req):
-		return false
-	case joins && d.awaitsGuard(req.Group) && d.lacksInternalTopic(ctx, req):
-	case joins, d.awaitsGuard(req.Group):
-		return d.awaitGuard(ctx, req.Group)
+	case req.MemberEpoch == event.EpochJoin:
+		if code := d.admitJoin(req.Group, req); code != image.None {
+			return code
+		}
+		if !d.awaitsGuard(req.Group) || !d.lacksInternalTopic(ctx, req) {
+			return d.awaitGuard(ctx, req.Group)
+		}
+	case d.awaitsGuard(req.Group):
+		return redirectIf(d.awaitGuard(ctx, req.Group) != image.None)
 	}
-	return !d.atKafka(req.Group)
+	return redirectIf(d.atKafka(req.Group))
 }
 
 // awaitsGuard reports whether a member has joined since the group last had a guard member.
