@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/home"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
@@ -42,7 +43,9 @@ func (o overview) onKafka() bool { return o.Home == httpapi.HomeKafka }
 
 func (o overview) lanesOn() bool { return o.Lanes != nil && o.Lanes.Mode != lane.Off.String() }
 
-func (o overview) isStreams() bool { return o.Streams != nil || o.Protocol == "stream" }
+func (o overview) isStreams() bool {
+	return o.Streams != nil || o.Protocol == consumerproto.StreamsAssignor
+}
 
 func (o overview) hasWorkers() bool {
 	return o.Shared != nil && slices.ContainsFunc(o.Shared.Workers, func(w httpapi.Worker) bool { return !w.Plain })
