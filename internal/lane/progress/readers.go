@@ -1,6 +1,10 @@
 package progress
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // Reader is the owner of a lane, as the daemon's record of its fetches shows it. The zero value says that there is no such record.
 type Reader struct {
@@ -27,4 +31,14 @@ func (all Readers) Of(topic string, partition int32, slots keyrange.Range) Reade
 		}
 	}
 	return Reader{}
+}
+
+// Has reports whether a member reads any lane.
+func (all Readers) Has(member string) bool {
+	for _, readers := range all {
+		if slices.ContainsFunc(readers, func(r Reader) bool { return r.Member == member }) {
+			return true
+		}
+	}
+	return false
 }

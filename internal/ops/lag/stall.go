@@ -13,7 +13,7 @@ const maxStalls = 20
 
 // watched returns the watch of a group after this measurement.
 func (g *GroupLag) watched(before *stall.Watch) *stall.Watch {
-	f := stall.Facts{Turnover: g.turnover, Now: g.Time, Active: g.active, Members: g.Members}
+	f := stall.Facts{Turnover: g.turnover, Now: g.Time, Active: g.active, Members: g.Members, Readers: g.readers}
 	if g.Paused || g.held || !before.Wants(&f) {
 		return nil
 	}

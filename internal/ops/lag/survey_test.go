@@ -163,6 +163,29 @@ func TestProvenStalls(t *testing.T) {
 			s.stays(false, stall.Patience)
 			s.stays(true, stall.Patience)
 		},
+		"a record crashes one member after another, while each advances in another lane": func(s *story) {
+			const half = 1 << 31
+			s.write(3000, 10, evenKeys)
+			lanes := []progress.Reader{{Slots: keyrange.Range{Hi: half - 1}}, {Slots: keyrange.Range{Lo: half, Hi: math.MaxUint32}}}
+			bystanders := []progress.Reader{{Member: "a"}, {Member: "b"}, {Member: "c"}}
+			s.group.Readers = progress.Readers{{Topic: topicName}: lanes, {Topic: topicName, Number: 1}: bystanders}
+			s.group.Topics[0].Positions[0].Steps = []Step{{0, 7}, {half, 8}}
+			work := func(member string, stalled bool, d time.Duration) {
+				lanes[0].Member, lanes[1].Member = member, member
+				for range d / interval {
+					s.group.Topics[0].Positions[0].Steps[1].Offset += 10
+					s.stays(stalled, interval)
+				}
+			}
+			for _, b := range bystanders { // the lane moves among members that stay
+				work(b.Member, false, stall.Patience)
+			}
+			work("stopped", false, stall.Patience)
+			work("its successor", false, 2*stall.Patience)
+			work("the next", false, stall.Patience/2)
+			work("another", false, stall.Patience/2-interval)
+			work("the last", true, stall.Patience)
+		},
 		"a topic that is no longer read": func(s *story) {
 			s.group.Topics[0].Whole = false
 			s.stays(false, long)

@@ -7,7 +7,7 @@
 // [Watch.Next] takes these steps for each such record, a head:
 //
 //  1. It finds out whether a commit is owed; see [Evidence].
-//  2. It lets the head's [progress.Clock] tick, and counts how often the group has started anew.
+//  2. It lets the head's [progress.Clock] tick, and counts how often the group has started anew, or the head has outlived its reader.
 //  3. It marks the head as stalled once the clock has reached [Patience], or the members have crashed at it.
 //
 // The invariants are:
@@ -34,6 +34,8 @@ const (
 	sessionMargin = 15 * time.Second
 	// crashLoop is how many starts without progress prove a stall, however short they were.
 	crashLoop = 3
+	// crashedReaders is how many readers a lane's head must outlive before their progress in other lanes is no excuse. One is an ordinary stop.
+	crashedReaders = 2
 	// restartsWithin is how long an empty group may be one whose members crash.
 	restartsWithin = 10 * time.Minute
 	// abandonedAfter is how long an empty group keeps a stall.
@@ -86,6 +88,7 @@ type Facts struct {
 	Active  time.Time // its last commit or change of state
 	Members int
 	Heads   []Head
+	Readers progress.Readers // also of the lanes without a head
 	// Turn is how long a record may wait for the group's rate limit before it is served; 0: there is none.
 	Turn time.Duration
 	// Unmeasured reports whether a place may be missing from Heads only because its partition was not measured.
@@ -110,18 +113,20 @@ type Stall struct {
 // rest is the history of a head.
 type rest struct {
 	Head
-	since   time.Time // when it became the head, or its clock was last set back
-	due     time.Time // since when a commit is owed; zero: that is not sure
-	clock   progress.Clock
-	met     bool // whether the group has had members since then
-	starts  int  // how often it has started anew
-	overdue bool // it is stalled if a commit is really owed
-	stalled bool
+	since    time.Time // when it became the head, or its clock was last set back
+	reader   string    // the last member that is known to have had it
+	outlived int       // how many of those have gone
+	due      time.Time // since when a commit is owed; zero: that is not sure
+	clock    progress.Clock
+	met      bool // whether the group has had members since then
+	starts   int  // how often it has started anew
+	overdue  bool // it is stalled if a commit is really owed
+	stalled  bool
 }
 
 // Watch is the memory of one group. It is immutable, and nil is a group that nothing is known of.
 type Watch struct {
-	last     Facts // without Heads and Unmeasured
+	last     Facts // without Heads, Readers and Unmeasured
 	rests    []rest
 	backlogs map[progress.Partition]progress.Backlog
 	advanced time.Time // when an offset was last seen to rise
@@ -157,7 +162,6 @@ func (w *Watch) Next(f *Facts) *Watch {
 		w = new(Watch)
 	}
 	next := &Watch{last: *f, backlogs: make(map[progress.Partition]progress.Backlog), advanced: w.advanced, habit: w.habit, restedAt: w.restedAt}
-	next.last.Heads, next.last.Unmeasured = nil, nil
 	if f.Members == 0 {
 		next.last.Linger = w.last.Linger
 	}
@@ -187,6 +191,7 @@ func (w *Watch) Next(f *Facts) *Watch {
 	for _, h := range f.Heads {
 		next.rests = append(next.rests, next.follow(before[h.Place], h, &w.last, busy[h.Reader.Member]))
 	}
+	next.last.Heads, next.last.Readers, next.last.Unmeasured = nil, nil, nil
 	return next
 }
 
@@ -204,7 +209,8 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 		h.Evidence = Unsubscribed
 		return rest{Head: h, since: r.since}
 	}
-	look := progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken}
+	r.passTo(h.Reader.Member, f.Readers)
+	look := progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken || r.outlived >= crashedReaders}
 	if look.Resets() && !r.stalled {
 		r.since = f.Now
 	}
@@ -230,6 +236,18 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 	r.overdue = r.clock.Waited >= max(Patience, f.Linger+sessionMargin)+f.Turn || failed && f.Now.Sub(r.due) >= Patience
 	r.stalled = r.stalled || r.overdue && !w.doubts(r)
 	return r
+}
+
+// passTo follows a head from member to member. A record that crashes its readers goes to one after another, and each of them advances in
+// its other lanes until it gets there.
+func (r *rest) passTo(member string, readers progress.Readers) {
+	if member == "" || member == r.reader {
+		return
+	}
+	if r.reader != "" && !readers.Has(r.reader) {
+		r.outlived++
+	}
+	r.reader = member
 }
 
 // doubts reports whether the members may have processed a head, and committed its offset.
