@@ -43,6 +43,11 @@ func (o overview) onKafka() bool { return o.Home == httpapi.HomeKafka }
 
 func (o overview) lanesOn() bool { return o.Lanes != nil && o.Lanes.Mode != lane.Off.String() }
 
+func (o overview) isSplit() bool { return o.Lanes != nil && o.Lanes.Split > 0 }
+
+// isMerging reports whether lanes are off, and the members still have some.
+func (o overview) isMerging() bool { return o.isSplit() && !o.lanesOn() }
+
 func (o overview) isStreams() bool {
 	return o.Streams != nil || o.Protocol == consumerproto.StreamsAssignor
 }
@@ -60,7 +65,9 @@ func (o overview) place() string {
 		return "on Kafka" + prefixed(": ", o.Reason)
 	case o.Phase == httpapi.PhaseBothSides:
 		return "on the daemon and on Kafka"
-	case o.Lanes != nil && o.Lanes.Split > 0:
+	case o.isMerging():
+		return fmt.Sprintf("on the daemon; lanes are off, with %s still split", plural(o.Lanes.Split, "partition"))
+	case o.isSplit():
 		return fmt.Sprintf("on the daemon, with %s split into %s", plural(o.Lanes.Split, "partition"), plural(o.Lanes.Lanes, "lane"))
 	case o.lanesOn():
 		return "on the daemon; lanes are on, and no partition is split"
@@ -74,7 +81,7 @@ func (o overview) rollback() string {
 		return "safe, since Kafka coordinates it"
 	}
 	verdict, cost := "", ""
-	guarded, split := o.Phase == home.Guarded.String(), o.Lanes != nil && o.Lanes.Split > 0
+	guarded := o.Phase == home.Guarded.String()
 	switch {
 	case o.Lanes != nil && o.Lanes.Spread > 0: // Kafka keeps one offset for a partition, which is that of the slowest lane
 		cost = "; up to " + plural(int(o.Lanes.Spread), "committed record") + " would repeat now"
@@ -88,7 +95,9 @@ func (o overview) rollback() string {
 		verdict = "under way"
 	case guarded && o.NeedsStop != "":
 		verdict = "only once its members here have stopped, since " + o.NeedsStop
-	case guarded && split:
+	case guarded && o.isMerging():
+		verdict = "safe once its lanes have merged"
+	case guarded && o.isSplit():
 		verdict = "safe after lanes disable"
 	case guarded:
 		verdict = "safe"
@@ -124,6 +133,10 @@ func (o overview) limit() (limit, next string) {
 		return "it has no members", "start its consumers"
 	case len(o.Stalls) > 0:
 		return o.stalled()
+	case slices.ContainsFunc(o.Members, func(m httpapi.Member) bool { return m.Silent }):
+		return "a member has fallen silent, and its records wait until its session ends", "find it in the table below, and look for a crash in its log"
+	case o.isMerging():
+		return "its lanes are being merged, and the faster ones may wait for the slowest", "wait; a note below names any cause that lasts"
 	case o.Lanes != nil && o.Lanes.Rate != nil && o.Lanes.Rate.Reached:
 		return rateText(o.Lanes.MaxRate), "for more, raise --max-rate of lanes enable"
 	case o.isBehind():
@@ -172,8 +185,11 @@ func (o overview) bottleneck() (limit, next string) {
 		return "the number of its workers", "start more workers"
 	case o.onKafka() || !o.lanesOn():
 		limit, next = "each partition has only one consumer", o.command("lanes enable")
-		if o.onKafka() {
+		switch {
+		case o.onKafka():
 			next = o.command("lanes check")
+		case o.Lanes != nil && !o.Lanes.BySetting && members >= partitions:
+			return limit + ", since you have switched lanes off", "nothing, or else " + next
 		}
 		if members < partitions {
 			return fmt.Sprintf("it has %s for %d partitions", plural(members, "consumer"), partitions), more + "; to share a partition, " + next

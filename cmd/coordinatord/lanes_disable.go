@@ -122,7 +122,7 @@ func (a *app) awaitWhole(ctx context.Context, c *laneClient, g laneconfig.Group)
 		}
 		if g.WaitsFor != "" && time.Since(reported) >= mergeReport {
 			reported = time.Now()
-			fmt.Fprintln(a.stderr, printable(g.WaitsFor))
+			fmt.Fprintf(a.stderr, "Waiting for %s; %s\n", plural(g.Split, "partition"), printable(g.WaitsFor))
 		}
 	}
 	if g.Mode != lane.Off.String() {
@@ -132,7 +132,7 @@ func (a *app) awaitWhole(ctx context.Context, c *laneClient, g laneconfig.Group)
 }
 
 func stillSplit(g *laneconfig.Group, timeout time.Duration) error {
-	next := "the merge goes on"
+	next := "the merge goes on without this command"
 	if g.Levelling {
 		next += ", unless --force ends it and repeats up to " + plural(int(g.Spread), "committed record")
 	}
