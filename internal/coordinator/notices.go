@@ -49,7 +49,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 
 func level(k event.NoticeKind) zapcore.Level {
 	switch k { //nolint:exhaustive // everything else is an ordinary event.
-	case event.MemberIDIssued, event.MemberIDExpired:
+	case event.MemberIDIssued, event.MemberIDExpired, event.RangesGranted, event.RangesDraining, event.RangesReturned:
 		return zapcore.DebugLevel
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
