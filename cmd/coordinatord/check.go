@@ -40,7 +40,7 @@ func (a *app) checkCommand() *cobra.Command {
 Dials the brokers at their advertised listeners, and every address that the
 daemon advertises to clients, which must lead to the daemon. With --cluster it
 also dials each node's peer port. Then it says whether these brokers and the
-daemon's ACLs allow lanes, views, the hand-over of groups, and transactions.
+daemon's ACLs allow lanes, views, moving groups, and transactions.
 It fails if a group of --coordinate-groups would stay on Kafka for want of an ACL.
 
 Give it the daemon's settings (--config, or the same environment) while the
@@ -84,7 +84,7 @@ serve that are not listed below are accepted and ignored.`,
 	cmd.Flags().StringVar(&certFile, "check-tls-cert", "", "PEM file with a client certificate for the daemon")
 	cmd.Flags().StringVar(&keyFile, "check-tls-key", "", "PEM file with the certificate's key")
 	cmd.Flags().StringVar(&transactionalID, "check-transactional-id", "coordinatord-check", "transactional id for which the daemon's ACLs are checked")
-	cmd.Flags().StringVar(&group, "check-group", "coordinatord-check", "group for which the daemon's ACLs are checked: for hand-over, and for --transaction-version 2")
+	cmd.Flags().StringVar(&group, "check-group", "coordinatord-check", "group for which the daemon's ACLs are checked: for moving groups, and for --transaction-version 2")
 	registerOutput(cmd, &output)
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "time limit for the whole command")
 	return cmd

@@ -49,8 +49,12 @@ func (a *app) groupsListCommand() *cobra.Command {
 	var c clientFlags
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the groups, with their lag and home",
-		Args:  cobra.NoArgs,
+		Short: "List the groups, with their lag and where they run",
+		Long: `HOME says whether Kafka or the daemon coordinates a group. Under PHASE, guarded
+means that the daemon keeps consumers at Kafka from processing the same records,
+so that the group can be rolled back; unguarded means that it is empty or cannot.
+groups describe explains the state of one group in full.`,
+		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()

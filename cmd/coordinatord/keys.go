@@ -33,12 +33,12 @@ on. The group needs lanes or workers, and a change needs ALTER_CONFIGS on it.`,
 		a.keyCommand("", a.listKeys, &cobra.Command{
 			Use:   "list [--group G]",
 			Short: "List the parked keys, with their waiting records",
-			Long:  "Without a group, lists the keys of all groups that you may describe.\nKeys are read with your own login. Without READ on the topic you see their slots.",
+			Long:  "Without a group, lists the keys of all groups that you may describe.\nKeys are read with your own login. Without READ on the topic you see only their\nhashes, under SLOT.",
 		}),
 		a.keyCommand(laneconfig.Park, a.parkKey, &cobra.Command{
 			Use:   "park --group G",
 			Short: "Let the records of a key wait, so that all others go on",
-			Long:  "Takes a key away from its consumer until you retry or skip it. A group whose\nhome is Kafka is taken over first, even while its members keep crashing." + keyNaming,
+			Long:  "Takes a key away from its consumer until you retry or skip it. A group that\nruns on Kafka is taken over first, even while its members keep crashing." + keyNaming,
 			Example: `  coordinatord keys park --group billing --topic orders --key customer-7
   coordinatord keys park --group billing --partition 101 --offset 4711`,
 		}),

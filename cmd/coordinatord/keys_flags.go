@@ -46,7 +46,7 @@ func (f *keyFlags) register(cmd *cobra.Command) {
 		fs.BoolVar(&f.noRetry, "no-retry", false, "exempt the key from the group's --retry-after, also if it is parked already")
 	}
 	if f.op == laneconfig.Retry {
-		fs.StringVar(&f.slotHex, "slot", "", "the slot that keys list shows, in place of --key")
+		fs.StringVar(&f.slotHex, "slot", "", "the hash that keys list shows for a key that you may not read, in place of --key")
 		fs.BoolVar(&f.all, "all", false, "every parked key of the group")
 	}
 	if f.op == laneconfig.Skip {

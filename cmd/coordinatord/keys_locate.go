@@ -35,12 +35,13 @@ type namedKey struct {
 	slot      uint32
 	key       []byte // nil: the null key, unless slotOnly
 	slotOnly  bool
+	label     string // what the operator calls a key that is slotOnly
 }
 
 func (t *namedKey) String() string {
 	name := "the key " + quotedKey(t.key)
 	if t.slotOnly {
-		name = fmt.Sprintf("the slot %08x", t.slot)
+		name = t.label
 	}
 	if t.partition < 0 {
 		return name + " of " + t.topic
@@ -101,16 +102,16 @@ func (c *keyClient) locate(ctx context.Context) (*namedKey, error) {
 	case f.key != nil:
 		t.slot = rule.Slot(f.key, 0)
 	case f.offset < 0:
-		t.slot, t.slotOnly = f.slot, true
+		t.slot, t.slotOnly, t.label = f.slot, true, fmt.Sprintf("the slot %08x", f.slot)
 	case listed >= 0 && f.op == laneconfig.Retry:
-		t.slot, t.slotOnly = c.state.Keys[listed].Slot, true
+		t.slot, t.slotOnly, t.label = c.state.Keys[listed].Slot, true, fmt.Sprint("the key at offset ", f.offset)
 	default:
 		r, err := c.log(topic, t.partition).recordAt(ctx, f.offset)
 		if err != nil {
 			return nil, err
 		}
 		t.slot, t.key = slotOf(rule, r), orderedBy(rule, r)
-		t.slotOnly = rule.By == order.None
+		t.slotOnly, t.label = rule.By == order.None, fmt.Sprint("the key at offset ", f.offset)
 	}
 	if t.slot < place.Lo || t.slot > place.Hi {
 		return nil, fmt.Errorf("%s does not belong to lane %d, so its consumer got no such record", t, f.partition)

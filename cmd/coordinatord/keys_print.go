@@ -46,12 +46,13 @@ func (a *app) printKeys(c *keyClient, list *laneconfig.Keys, text string) error 
 	return err
 }
 
-// printParked prints a table of parked keys, and each of their notes once.
+// printParked prints a table of parked keys, and each of their notes once. Slots only stand in for keys that cannot be shown.
 func (a *app) printParked(keys []laneconfig.ParkedKey, withKeys bool) error {
 	t := table{heading: []string{"TOPIC", "PARTITION", "OFFSET", "BAD-OFFSET", "SLOT", "CAUSE", "STATE", "SINCE", "WAITING", "LOST", "RETENTION"}}
 	if withKeys {
 		t.heading = append(t.heading, "KEY")
 	}
+	withSlots := !withKeys || slices.ContainsFunc(keys, func(k laneconfig.ParkedKey) bool { return k.KeyError != "" })
 	var notes []string
 	for i := range keys {
 		k := &keys[i]
@@ -60,11 +61,18 @@ func (a *app) printParked(keys []laneconfig.ParkedKey, withKeys bool) error {
 			notes = append(notes, prefixed("note: ", "a key is not shown: "+k.KeyError)+"\n")
 		}
 		if text := retryText(k.Retry); text != "" {
-			notes = append(notes, prefixed("note: ", fmt.Sprintf("slot %s of %s/%d %s", k.SlotHex, k.Topic, k.Partition, text))+"\n")
+			name := "the key " + keyCell(k)
+			if withSlots {
+				name = "slot " + k.SlotHex
+			}
+			notes = append(notes, prefixed("note: ", fmt.Sprintf("%s of %s/%d %s", name, k.Topic, k.Partition, text))+"\n")
 		}
 		if k.RetentionNote != "" {
 			notes = append(notes, prefixed("note: ", "retention of "+k.Topic+": "+k.RetentionNote)+"\n")
 		}
+	}
+	if !withSlots {
+		t.drop("SLOT")
 	}
 	if err := a.printTable(&t); err != nil {
 		return err

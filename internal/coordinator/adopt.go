@@ -28,7 +28,7 @@ type Adopter interface {
 }
 
 // ErrOnKafka means that the client has to look for the group's coordinator again, which is Kafka's.
-var ErrOnKafka = errors.New("coordinator: the group's home is Kafka")
+var ErrOnKafka = errors.New("coordinator: the group runs on Kafka")
 
 // CopierClientID begins the client id of groups import and groups export, which read only the offsets that the daemon has stored.
 const CopierClientID = "coordinatord-cli-copy-"

@@ -122,5 +122,5 @@ func CheckViews(ctx context.Context, cfg Config) []gateway.Finding {
 	if !kafka.AutoCreatesTopics(ctx, directory.Client()) {
 		return nil
 	}
-	return []gateway.Finding{{Text: kafka.AutoCreateWarning}}
+	return []gateway.Finding{{Text: kafka.AutoCreateWarning + " Without views this does not matter."}}
 }

@@ -64,11 +64,11 @@ func CheckFeatures(ctx context.Context, cfg Config, group string) []gateway.Find
 func featureFindings(ctx context.Context, client migrate.Client, handOver bool, group string) ([]gateway.Finding, error) {
 	topics, err := client.ListTopicRights(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("the topics for lanes, views and hand-over: %w", err)
+		return nil, fmt.Errorf("the topics for lanes, views and moving groups: %w", err)
 	}
 	brokers, err := kadm.NewClient(client.Client).ApiVersions(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("the brokers for lanes, views and hand-over: %w", err)
+		return nil, fmt.Errorf("the brokers for lanes, views and moving groups: %w", err)
 	}
 	lanes := missingAPIs(brokers, apiTopicIDs, apiEpochEnds)
 	if lanes == nil && topics.WithoutIDs {
@@ -76,17 +76,17 @@ func featureFindings(ctx context.Context, client migrate.Client, handOver bool, 
 	}
 	findings := []gateway.Finding{verdict("Lanes", lanes, topics), verdict("Views", missingAPIs(brokers, apiEpochEnds), topics)}
 	if !handOver {
-		return append(findings, gateway.Finding{OK: true, Text: "Hand-over: switched off by --adopt-offsets=false."}), nil
+		return append(findings, gateway.Finding{OK: true, Text: "Moving groups: switched off by --adopt-offsets=false."}), nil
 	}
 	obstacles := missingAPIs(brokers, apiRemoveMembers, apiStableOffsets)
 	mayJoin, err := client.MayJoin(ctx, group)
 	if err != nil {
-		return findings, fmt.Errorf("the ACLs for hand-over: %w", err)
+		return findings, fmt.Errorf("the ACLs for moving groups: %w", err)
 	}
 	if !mayJoin {
 		obstacles = append(obstacles, "the daemon's user lacks READ on the group "+group+" (--check-group names another)")
 	}
-	return append(findings, verdict("Hand-over", obstacles, topics)), nil
+	return append(findings, verdict("Moving groups", obstacles, topics)), nil
 }
 
 // verdict judges a feature that also needs READ on the topics that it is used with.

@@ -47,7 +47,7 @@ func (m *Machine) pauseRecord(name string, c *event.ChangePause) (*image.PauseUp
 	owns := im.IsPaused() && (c.Token == 0 || c.Token == im.Pause.Token)
 	switch {
 	case m.isAtKafka(name):
-		return refuse(image.GroupIDNotFound, "the group's home is Kafka, which cannot pause it; groups describe says why")
+		return refuse(image.GroupIDNotFound, "the group runs on Kafka, which cannot pause it; groups describe says why")
 	case im == nil && (c.Op == event.ReadPause || c.Op == event.EndPause):
 		return refuse(image.GroupIDNotFound, "the daemon coordinates no such group; one that runs on Kafka has no pause")
 	case im == nil:

@@ -11,8 +11,8 @@ import (
 func TestCheckOnOlderBrokers(t *testing.T) {
 	t.Parallel()
 	for versions, want := range map[*kversion.Versions]string{
-		kversion.V2_2_0(): `Lanes: no.*\n.*Views: no.*OffsetForLeaderEpoch.*\n.*Hand-over: no.*LeaveGroup.*OffsetFetch`,
-		kversion.V2_7_0(): `note +Lanes: no.*topic ids.*\nok +Views: yes.*\nok +Hand-over: yes`,
+		kversion.V2_2_0(): `Lanes: no.*\n.*Views: no.*OffsetForLeaderEpoch.*\n.*Moving groups: no.*LeaveGroup.*OffsetFetch`,
+		kversion.V2_7_0(): `note +Lanes: no.*topic ids.*\nok +Views: yes.*\nok +Moving groups: yes`,
 		kversion.V2_8_0(): `ok +Lanes: yes(?s:.*)note +Transactions: no.*DescribeTransactions`,
 	} {
 		kafka := runKafka(t, freePort(t), "old", kfake.MaxVersions(versions), kfake.SeedTopics(1, "orders"))

@@ -227,5 +227,5 @@ func TestAPauseAndKafka(t *testing.T) {
 	ours.Close()
 	require.EqualValues(t, 1, nextOffset(t, back))
 	d.logged("group resumed.*its return to Kafka")
-	d.says(exitFailed, "groups pause g", "home is Kafka")
+	d.says(exitFailed, "groups pause g", "runs on Kafka")
 }

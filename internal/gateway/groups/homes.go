@@ -146,7 +146,7 @@ func (h *groupHomes) refuseOnKafka(route transit.Route, msg kmsg.Request) (kmsg.
 	if route.Epoch == 0 {
 		code, fix = kerr.InconsistentGroupProtocol.Code, "add the group to --coordinate-groups"
 	}
-	h.cn.cfg.Log.Warn("a worker or a view's consumer cannot join a group whose home is Kafka; "+fix, zap.String("group", h.group))
+	h.cn.cfg.Log.Warn("a worker or a view's consumer cannot join a group that runs on Kafka; "+fix, zap.String("group", h.group))
 	return h.cn.cfg.Homes.Refuse(msg, code)
 }
 

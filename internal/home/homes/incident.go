@@ -50,7 +50,7 @@ func (d *Driver) Take(ctx context.Context, group string) error {
 		return nil
 	}
 	d.setUrge(group, time.Now().Add(urgeTime))
-	return fmt.Errorf("%w: its home is Kafka: %s", ErrNotYet, cmp.Or(d.published(group).reason, "the takeover begins"))
+	return fmt.Errorf("%w: it runs on Kafka: %s", ErrNotYet, cmp.Or(d.published(group).reason, "the takeover begins"))
 }
 
 func (d *Driver) adopt(ctx context.Context, group string) error {

@@ -45,7 +45,7 @@ func refuseKeys(code image.Code, format string, args ...any) error {
 // canPark refuses a group whose home is Kafka.
 func (svc *Service) canPark(group string) error {
 	if svc.cfg.Homes.StoredRoute(group).Kafka {
-		return refuseKeys(image.GroupIDNotFound, "the group's home is Kafka, which parks no keys; groups describe says why")
+		return refuseKeys(image.GroupIDNotFound, "the group runs on Kafka, which parks no keys; groups describe says why")
 	}
 	return nil
 }

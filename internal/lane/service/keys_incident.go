@@ -40,7 +40,7 @@ func (in incident) take(ctx context.Context) error {
 		return refuseKeys(image.InvalidRequest, "%s", missing.Reason())
 	}
 	if atKafka {
-		return refuseKeys(image.GroupIDNotFound, "the group's home is Kafka, and it has no lanes; switch them on first (coordinatord lanes enable)")
+		return refuseKeys(image.GroupIDNotFound, "the group runs on Kafka, and it has no lanes; switch them on first (coordinatord lanes enable)")
 	}
 	return refuseKeys(image.GroupIDNotFound, "there is no group %.250s on the daemon; if Kafka has it, switch its lanes on first (coordinatord lanes enable)", in.group)
 }

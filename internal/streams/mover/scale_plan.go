@@ -239,7 +239,7 @@ func (s *Scaling) discover(ctx context.Context) (err error) {
 	m.Inputs, s.refusals = nil, nil
 	s.unfit = nil
 	if len(s.Inputs) == 0 && m.topology == nil {
-		return errors.New("the daemon knows no Kafka Streams application with this id, or its home is Kafka: " +
+		return errors.New("the daemon knows no Kafka Streams application with this id, or it runs on Kafka: " +
 			"stop all instances, wait until groups list shows it as Empty, and start them with the daemon in bootstrap.servers")
 	}
 	m.Committed, err = s.TaskOffsets(ctx, m.Record)

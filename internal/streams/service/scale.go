@@ -154,7 +154,7 @@ const (
 // Claim implements scaling.Cluster.
 func (svc *Service) Claim(ctx context.Context, group string, check bool) error {
 	loop := svc.node.Loop()
-	onKafka := scale.Refusef("the group's home is Kafka: stop all instances, and start them with the daemon in bootstrap.servers")
+	onKafka := scale.Refusef("the group runs on Kafka: stop all instances, and start them with the daemon in bootstrap.servers")
 	for range leaveTimeout / leavePoll { // the guard member of a group that has just stopped is leaving
 		if loop.Home(group).Phase != home.Returning || !await.Sleep(ctx, leavePoll) {
 			break

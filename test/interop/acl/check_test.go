@@ -12,11 +12,11 @@ import (
 // checkVerdicts runs check as if users with various permissions were the daemon's own.
 func checkVerdicts(t *testing.T, node *lab.Node) {
 	for user, want := range map[string]string{
-		"reader":    `Lanes: yes.*\n.*Views: yes.*\n.*Hand-over: yes`,
-		"topiconly": `Lanes: yes.*\n.*Views: yes.*\nnote +Hand-over: no; the daemon's user lacks READ on the group ` + own,
-		"barred":    `Lanes: partly.*` + payments + `.*\n.*Views: partly.*\n.*Hand-over: no`,
-		"describer": `Lanes: no.*` + orders + `.*\n.*Views: no.*\n.*Hand-over: no.*READ on the group.*` + orders,
-		"grouponly": `Lanes: unknown.*\n.*Views: unknown.*\n.*Hand-over: unknown`,
+		"reader":    `Lanes: yes.*\n.*Views: yes.*\n.*Moving groups: yes`,
+		"topiconly": `Lanes: yes.*\n.*Views: yes.*\nnote +Moving groups: no; the daemon's user lacks READ on the group ` + own,
+		"barred":    `Lanes: partly.*` + payments + `.*\n.*Views: partly.*\n.*Moving groups: no`,
+		"describer": `Lanes: no.*` + orders + `.*\n.*Views: no.*\n.*Moving groups: no.*READ on the group.*` + orders,
+		"grouponly": `Lanes: unknown.*\n.*Views: unknown.*\n.*Moving groups: unknown`,
 	} {
 		args := lab.WithFlags(slices.Concat(node.Args[1:], []string{"--adopt-offsets=auto", "--coordinate-groups="}), "--kafka-sasl-username", user, "--kafka-sasl-password", user, "--check-group", own, "--transaction-version", "0")
 		out, err := exec.CommandContext(t.Context(), node.Bin, append([]string{"check"}, args...)...).CombinedOutput()

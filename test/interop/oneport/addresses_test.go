@@ -50,7 +50,7 @@ func TestCheckThroughHAProxy(t *testing.T) {
 	out, err := f.asClient(exec.Command(testbed.Binary(), append([]string{"check"}, f.Daemons.Nodes[1].Args[1:]...)...)).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	for _, want := range []string{
-		f.address("b100-n2") + " of broker 100 leads to the daemon", "Lanes: yes", "Views: yes", "Hand-over: yes", "Transactions: yes",
+		f.address("b100-n2") + " of broker 100 leads to the daemon", "Lanes: yes", "Views: yes", "Moving groups: yes", "Transactions: yes",
 	} {
 		require.Contains(t, string(out), want)
 	}
