@@ -56,8 +56,26 @@ async function pasteFrom(selector, hasText) {
 
 /** Inspects a screen that would otherwise change while it is measured. @param {string} screen */
 async function inspectPaused(screen) {
-  await press("Pause");
-  await inspect(page, screen).finally(() => press("Resume"));
+  await press("Freeze");
+  await inspect(page, screen).finally(() => press("Unfreeze"));
+}
+
+/** A user of lanes is not expected to know the daemon's own terms, neither in the text nor in a tooltip. */
+async function speaksPlainly() {
+  const text = await page.locator("main").evaluate((main) =>
+    [/** @type {HTMLElement} */ (main).innerText, ...[...main.querySelectorAll("[title]")].map((element) => element.getAttribute("title"))].join("\n"));
+  assert.doesNotMatch(text, /\b(slots?|leases?|frontiers?|watermark|(un)?guarded|home|hand-?over|ranges?)\b/i);
+}
+
+/** Saves the screen from its top to the end of a card. @param {string} file @param {string} card */
+async function pictureUpTo(file, card) {
+  await page.evaluate(() => scrollTo(0, 0));
+  await page.mouse.move(0, 0);
+  const box = await page.getByRole("region", { name: card, exact: true }).boundingBox();
+  assert(box);
+  const margin = 14; // less than the gap to the next card
+  const clip = { x: 0, y: 0, width: box.width + 2 * box.x, height: box.y + box.height + margin };
+  await page.screenshot({ path: join(bin, "screenshots", file), fullPage: true, clip, caret: "initial" });
 }
 
 describe("the page", () => {
@@ -107,13 +125,17 @@ describe("the page", () => {
       await run("coordinatord", "views", "create", `${topic}.x${factor}`, "--of", topic, "--factor", factor, ...flags, "--bootstrap", target.bootstrap);
     }
     await Promise.all([runClient("topic", "payments", "4"), runClient("delete", "retired"), runClient("commit", "orders.x8", "0", "backfill")]);
-    const reader = startClient("consume", "orders.x8", "analytics", "analytics");
+    const members = ["orders.x8", "clicks"].map((topic) => startClient("consume", topic, "analytics", `analytics-${topic}`));
+    await link("Groups").click();
+    await sees("tr", /^analyticsStableclassic 2/); // only one of the two reads the view
+    await link("Views").click();
     await page.reload();
     /** @param {string} view */
     const block = (view) => `[aria-label="${view}"]`;
     await sees(block("orders.x8"), /serving.*2 → 16.*is the fullest, with 1\.\d × the mean/);
     assert.equal(await page.locator(`${block("orders.x8")} .bar`).count(), 16);
-    await sees(`${block("orders.x8")} tr`, /^analytics1~?\d/);
+    await sees(`${block("orders.x8")} tr:has-text("analytics") [data-label=Members]`, /^1$/);
+    await sees(`${block("orders.x8")} tr:has-text("analytics") [data-label=Lag]`, /^~?\d/);
     await sees(`${block("orders.x8")} tr`, /^backfill0~?[1-9].* behind$/);
     await sees(block("clicks.x512"), /1,000 in all.*limits the speed-up to 2\.5 of 512.*No group reads/);
     const heights = await page.locator(`${block("clicks.x512")} .bar`).evaluateAll((bars) => bars.map((bar) => bar.getBoundingClientRect().height));
@@ -125,7 +147,7 @@ describe("the page", () => {
       await sees(block("retired.x2"), /not serving.*does not exist/);
     }
     await inspectPaused("views");
-    reader.kill();
+    for (const member of members) member.kill();
     await link("backfill").press("Enter");
     await sees(".tiles", /^Lag~?[1-9][\d,]*records.* behind/);
     await page.getByRole("img", { name: /^Records since .*: peak [1-9]/ }).waitFor();
@@ -262,30 +284,41 @@ describe("the page", () => {
     await page.screenshot({ path: join(bin, "screenshots", "ranges-moved.png"), caret: "initial" });
   });
 
-  test("draws lanes, and says why a member gets none", async () => {
-    for (const group of ["shipping", "mixed"]) await run("coordinatord", "lanes", "enable", group, "--bootstrap", target.bootstrap);
+  test("draws lanes, and says why a member gets none", async (t) => {
+    // With balancing, the division would follow the backlogs of the moment, and could leave a partition whole.
+    for (const group of ["shipping", "mixed"]) await run("coordinatord", "lanes", "enable", group, "--no-balance", "--bootstrap", target.bootstrap);
     for (const group of ["shipping", "mixed"]) await runClient("commit", "orders", "0", group);
-    // Four members need lanes of both partitions. The producer of orders has franz-go's default client id.
-    const consumers = [1, 2, 3, 4].flatMap((n) => [startClient("consume", "orders", "shipping", `shipping-${n}`), startClient("consume", "orders", "mixed", "kgo")]);
+    const members = [1, 2, 3, 4, 5, 6, 7, 8].map((n) => `shipping-${n}`);
+    const consumers = [
+      ...members.map((member) => startClient("consume", "orders", "shipping", member)),
+      ...[1, 2, 3, 4].map(() => startClient("consume", "orders", "mixed", "kgo")), // franz-go's default client id, which the producer has too
+    ];
+    t.after(() => consumers.forEach((consumer) => consumer.kill()));
     await link("Groups").click();
-    await sees("tr", /shippingStablelanes 4/);
+    await sees("tr", /shippingStablelanes 8/);
     await openGroup("shipping");
-    await sees(".tiles", /Lanes\d+in \d partition/);
-    await sees("[aria-label=Lanes] .owner", /^1\d\d/);
-    await sees(".tiles", /Members4more than \d+ would not help/);
-    await sees("p", /^On the daemon: a consumer that joins this group directly at Kafka gets no partitions/);
-    for (const n of [1, 2, 3, 4]) await sees("tr", new RegExp(`shipping-${n}.*orders: \\S+ \\(lanes? 1\\d\\d`));
+    await sees(".tiles", /Lanes\d+in 2 partitions/);
+    await sees(".tiles", /Members8more than \d+ would not help/);
+    await sees("p", /^On the daemon: a consumer that connects directly to Kafka gets no partitions/);
+    for (const member of members) {
+      await sees("tr", new RegExp(`${member}.*orders: \\S+ \\(lanes? 1\\d\\d`));
+      await sees("[aria-label=Lanes] .owner", new RegExp(`^lane 1\\d\\d · ${member}lag `));
+    }
     const member = await page.locator("tr", { hasText: /shipping-1.*orders: / }).textContent();
     assert.equal(member?.match(/shipping-1-/g)?.length, 1, "a member's id is shown once");
-    await page.screenshot({ path: join(bin, "screenshots", "page.png"), fullPage: true, clip: { x: 0, y: 0, width: 1280, height: 1215 }, caret: "initial" });
+    await sees(".tiles", /^Lag\d{2,3}records/); // it has caught up
+    await pictureUpTo("page.png", "Lanes");
     await find("customer-7");
     await sees(".answer", /Ownershipping-\d.*Lane1\d\d/);
     await page.locator("summary", { hasText: "lanes" }).first().press("Enter");
-    await sees("details tr", /^00000000.*lane 1\d\d/);
+    await sees("details tr", /^lane 1\d\d[.\d]+ % of the keysshipping-\d/);
     await run("coordinatord", "keys", "park", "shipping", "--key", "customer-7", "--bootstrap", target.bootstrap);
-    await sees("[aria-label='Parked keys'] tr", /orders-\dslot \w{8}.*operator.*days left/);
+    await sees("[aria-label='Parked keys'] tr", /orders-\dkey hash \w{8}.*operator.*days left/);
     await sees("[aria-label=Offsets] .badge", /\d parked/);
     assert.match(await pasteFrom(".notice", "1 key parked"), /"customer-7"$/m);
+    await sees(".answer", "Stateparked");
+    await sees("[aria-label=Lanes] .notice", "No consumer reads the striped part: its key is parked.");
+    await speaksPlainly();
     await inspectPaused("lanes");
     const steer = (/** @type {string[]} */ ...args) => run("coordinatord", ...args, "--bootstrap", target.bootstrap);
     await sees("[aria-label='Order, rate and retries']", /by key; records without one stay in order.*no limit.*wait for an operator/);
@@ -295,7 +328,7 @@ describe("the page", () => {
     await steer("keys", "retry", "shipping", "--all");
     await steer("lanes", "enable", "shipping", "--order-by", "none");
     await sees("[aria-label='Order, rate and retries']", /Ordernone/);
-    assert.equal(await page.locator("[aria-label=Whois]").count(), 0, "a key has no owner");
+    assert.equal(await page.locator("[aria-label=Whois], .marker").count(), 0, "a key has no owner");
     await steer("groups", "pause", "shipping", "--reason", "<b>migration");
     await sees(".notice", /Paused:.*\(<b>migration\).*groups resume/);
     await inspectPaused("lanes-steered");
@@ -304,8 +337,10 @@ describe("the page", () => {
     await openGroup("mixed");
     await sees(".notice", /Lanes:.*client\.id/);
     await sees("tr", /kgo.*client\.id/);
+    await speaksPlainly();
     await inspectPaused("lanes-collision");
-    for (const consumer of consumers) consumer.kill();
+    await page.goto(`${target.url}#groups?problems=mixed`);
+    assert.match(await pasteFrom("[aria-label='Needs attention'] li", "lanes withheld mixed"), /client\.id/);
   });
 
   test("begins with the groups that need attention, and says when they are not known", async () => {
@@ -339,6 +374,11 @@ describe("the page", () => {
       await page.reload();
       await sees(list, text);
     }
+    const unguarded = { group: "billing", problem: "unguarded", detail: "Kafka is away", next: "coordinatord groups describe --group billing" };
+    await page.route("**/v1/attention?*", (route) => route.fulfill({ json: { items: [unguarded], omitted: 300 } }));
+    await page.goto(`${target.url}#groups`);
+    await sees(`${list} li`, /^rollback not safe billing/);
+    assert.match(await pasteFrom(`${list} p`, "There are 300 more"), /leader/i);
     await page.unroute("**/v1/attention?*");
     await run("coordinatord", "groups", "delete", group, "--bootstrap", target.bootstrap);
   });
@@ -352,7 +392,7 @@ describe("the page", () => {
     await sees("tr", /counter.*factor 4/);
     await openGroup("counter");
     await sees(".badge", "factor 4");
-    await sees("p", "streams export");
+    await sees("p", /^On the daemon: .*returns to Kafka only by streams undo/);
   });
 
   test("shows any name as text, and any offset with all its digits", async () => {
@@ -420,6 +460,7 @@ describe("the page", () => {
       await runClient("fill", "letters", "1", "0");
       const text = await page.locator(".notice", { hasText: alarm }).first().textContent();
       assert(secondsIn(text) <= Math.ceil((performance.now() - began) / 1000), `the stall is older than its record: ${text}`);
+      await speaksPlainly();
     });
 
     test("lists a consumer that hangs at the last record", async () => {
@@ -457,6 +498,7 @@ describe("the page", () => {
     await sees(".answer", /Ownernobody.*Committed3,000Offsets behind0/);
     await find("customer-506");
     await sees(".answer", /StateparkedCommitted50\dOffsets behind2,(500|49\d)/);
+    await speaksPlainly();
     await inspectPaused("stopped-group");
   });
 
@@ -581,6 +623,9 @@ describe("the page", () => {
     await sees("tr", /^nightStable/);
     await run("coordinatord", "groups", "pause", "night", "--bootstrap", bootstrap);
     assert.match(await pasteFrom("[aria-label='Needs attention'] li", "night"), /paused/i);
+    await link("night").press("Enter");
+    await pasteFrom(".notice", "Paused:");
+    await seesNo(".notice", "Paused:");
     assert(!(await page.content()).includes(token), "the token itself is not shown");
     await press("Forget token");
     await sees("h1", "Token required");

@@ -1,4 +1,4 @@
-// Command client is each of the Kafka clients that the browser tests look at. It ends with its standard input, and after 20 minutes at the latest.
+// Command client is each of the Kafka clients that the browser tests look at. It ends with its standard input, and after an hour at the latest.
 //
 //	client BOOTSTRAP topic NAME PARTITIONS             creates a topic, or grows it
 //	client BOOTSTRAP delete TOPIC                      deletes a topic
@@ -37,7 +37,7 @@ func main() {
 	if len(os.Args) < 4 {
 		log.Fatal("usage: client BOOTSTRAP ROLE TOPIC ...")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()

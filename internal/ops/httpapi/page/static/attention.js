@@ -5,6 +5,7 @@ import * as api from "./api.js";
 import { command } from "./command.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
+import { inPlainWords } from "./home.js";
 import { groupLink } from "./route.js";
 import { badge, card, name, notice, paged } from "./widgets.js";
 
@@ -28,7 +29,7 @@ export function attentionCard() {
 /** @param {AttentionItem} item */
 function entry({ group, problem, detail, next }) {
   return h("li", { "data-key": `${problem} ${group}` },
-    h("a.clamp", { href: groupLink(group) }, badge(urgent.has(problem) ? "bad" : "warn", problem.replaceAll("_", " ")), " ", name(group)),
+    h("a.clamp", { href: groupLink(group) }, badge(urgent.has(problem) ? "bad" : "warn", inPlainWords(problem)), " ", name(group)),
     h("p", {}, name(detail)),
     command(next));
 }

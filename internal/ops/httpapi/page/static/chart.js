@@ -3,13 +3,12 @@
 /** @import { Int64, KeyRange, Partition, Stall } from "./types.js" */
 import { colorOf } from "./colors.js";
 import { h } from "./dom.js";
-import { count, number, partitionName, slots } from "./format.js";
+import { allSlots, count, number, partitionName, share } from "./format.js";
 import { hasStall, stepsIn } from "./frontier.js";
 import { lagAge, lagRecords } from "./lag.js";
-import { ownerName } from "./owners.js";
+import { ownerClient, ownerName } from "./owners.js";
 import { name } from "./widgets.js";
 
-const allSlots = 2 ** 32;
 const minSpan = 100; // offsets; a lag of one record must not fill the chart
 const floorY = 85; // percent from the top; even the slowest range keeps some of its color
 
@@ -30,7 +29,7 @@ export function chart(partition, stalls, marked) {
     const held = steps.filter((step) => hasStall(stalls, step));
     const lag = `lag ${lagRecords(range)}`;
     const title = [
-      range.lane && `lane ${range.lane}`, ownerName(range), `${slots(range)}, ${range.state}`, `frontier ${number(range.offset)}, ${lag}`, lagAge(range), range.reason,
+      range.lane && `lane ${range.lane}`, ownerName(range), `${share(range)}, ${range.state}`, `committed ${number(range.offset)}, ${lag}`, lagAge(range), range.reason,
     ].filter(Boolean).join("\n");
     return h(`div.range.${range.reason ? "waiting" : ""}`, { title, style: `${colorOf(range)}; flex-grow: ${(1e6 * width) / allSlots}` },
       h("div.plot", {},
@@ -39,16 +38,23 @@ export function chart(partition, stalls, marked) {
           h("path.line", { d: `M${line}` }),
           held.map((step) => h("path.held", { d: `M${x(step.lo)},0V${y(step.offset)}H${x(step.hi + 1)}V0` }))),
         marked !== undefined && range.lo <= marked && marked <= range.hi && h("span.marker", { style: `left: ${x(marked + 0.5)}%` }, h("span", {}, "key"))),
-      h("div.owner", {}, name(range.lane ? String(range.lane) : ownerName(range)), h("span", {}, range.target ? ["→ ", name(range.target)] : lag)));
+      h("div.owner", {}, columnName(range), h("span", {}, range.target ? ["→ ", name(range.target)] : lag)));
   }
 
-  const label = `${partitionName(partition)} in ${count(partition.ranges.length, "range")}, listed in the table that follows`;
+  const label = `${partitionName(partition)} in ${count(partition.ranges.length, "part")}, listed in the table that follows`;
   return h("div.chart", { role: "img", "aria-label": label },
     h("div.scale", {}, h("span", {}, number(top)), h("span", { style: `top: ${floorY}%` }, number(top - span))),
     h("div.ranges", { style: `--ranges: ${partition.ranges.length}` }, partition.ranges.map(column)));
 }
 
+/** A narrow lane has room only for its number. @param {KeyRange} range */
+function columnName(range) {
+  const client = !range.worker && ownerClient(range);
+  if (!range.lane) return h("strong", {}, name(client || ownerName(range)));
+  return h("strong", {}, h("span.roomy", {}, "lane "), String(range.lane), client && h("span.roomy", {}, " · ", name(client)));
+}
+
 export function legend() {
   const entries = [["processed", "processed"], ["lag", "lag"], ["waiting", "waiting"], ["held", "stuck"]];
-  return h("p.legend.muted", {}, h("span", {}, "Key slots →"), h("span", {}, "Offsets ↑"), entries.map(([style, text]) => h("span", {}, h(`i.${style}`), text)));
+  return h("p.legend.muted", {}, h("span", {}, "Keys →"), h("span", {}, "Offsets ↑"), entries.map(([style, text]) => h("span", {}, h(`i.${style}`), text)));
 }

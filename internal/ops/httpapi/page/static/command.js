@@ -11,8 +11,9 @@ import { h } from "./dom.js";
 export function command(line) {
   const { flags, need_login } = api.cluster().data?.commands ?? {};
   const usesClientPort = !/^coordinatord (status|groups describe)\b/.test(line);
+  const parts = (flags ? `${line} ${flags}` : line).split(/(?<= )(--[a-z-]{1,30})/); // a line must not break inside a flag
   return h("span.command", {},
-    h("code", {}, flags ? `${line} ${flags}` : line),
+    h("code", {}, parts.map((part, i) => (i % 2 === 1 ? h("span.flag", {}, part) : part))),
     need_login && usesClientPort && h("span.muted", {}, "It connects as a Kafka client, so add your own --kafka-security-protocol and credentials."));
 }
 

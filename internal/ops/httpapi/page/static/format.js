@@ -14,6 +14,13 @@ export const slot = (n) => n.toString(16).padStart(8, "0");
 /** @param {{ lo: number, hi: number }} range */
 export const slots = ({ lo, hi }) => (lo === hi ? slot(lo) : `${slot(lo)}–${slot(hi)}`);
 
+export const allSlots = 2 ** 32;
+
+const percent = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+
+/** The part of a partition's keys that a range of slots holds, for readers who know no slots. @param {{ lo: number, hi: number }} range */
+export const share = ({ lo, hi }) => (lo === hi ? "one key" : `${percent.format((100 * (hi - lo + 1)) / allSlots)} % of the keys`);
+
 /** @param {{ topic: string, partition: number }} p */
 export const partitionName = (p) => `${p.topic}-${p.partition}`;
 

@@ -10,7 +10,7 @@ import { homeBadges, homeNote } from "./home.js";
 import { scalingBadge, scalingNote } from "./scaling.js";
 import { optionsCard, orderHeader, pauseBadge, pauseNotice } from "./steering.js";
 import { lagCard, lagCell, lagTile } from "./lag.js";
-import { noteMembers, ownerHost } from "./owners.js";
+import { hasWorkers, noteMembers, ownerHost } from "./owners.js";
 import { parkedCard, stuckNotices } from "./parked.js";
 import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
@@ -36,14 +36,17 @@ export function groupScreen() {
       group.parked && parkedCard(group.parked, time),
       ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
       group.home !== "kafka" && lagCard(group, time),
+      keysHaveOwners(group) && whoisCard(topicsOf(group), orderHeader(group.lanes), hasWorkers(group)),
+      group.shared && rangesCard(group.shared, hasWorkers(group), stuckKeys(group), keysHaveOwners(group) ? foundKey()?.data : undefined),
       group.lanes && group.lanes.mode !== "off" && optionsCard(group.lanes),
-      group.home !== "kafka" && group.lanes?.order !== "none" && whoisCard(topicsOf(group), orderHeader(group.lanes)),
-      group.shared && rangesCard(group.lanes ? "Lanes" : "Key ranges", group.shared, stuckKeys(group), foundKey()?.data),
       membersCard(group, time),
       offsetsCard(group),
     ]),
   ];
 }
+
+/** @param {Group} group */
+const keysHaveOwners = (group) => group.home !== "kafka" && group.lanes?.order !== "none";
 
 /** @param {Group | undefined} group */
 function kindBadge(group) {

@@ -52,7 +52,7 @@ function topBar(current, state, locked) {
     h("nav", { "aria-label": "Screens" }, tabs),
     h("div.session", {},
       h("span", { role: "status" }, state),
-      !locked && h("button", { id: "pause" }, poll.isPaused() ? "Resume" : "Pause"),
+      !locked && h("button", { id: "pause", title: "Stops or resumes the updates of this page" }, poll.isPaused() ? "Unfreeze" : "Freeze"),
       !locked && poll.hasToken() && h("button", { id: "forget" }, "Forget token")));
 }
 
@@ -62,13 +62,13 @@ function health() {
   if (cluster.error) {
     const age = cluster.time ? `The data below is from ${moment(cluster.time)}. ` : "";
     const title = cluster.status ? `The daemon refuses the page: ${cluster.error}.` : "The daemon does not answer.";
-    return [badge("bad", "Disconnected"), notice("bad", title, age + (poll.isPaused() ? "Resume to try again." : "The page keeps trying."))];
+    return [badge("bad", "Disconnected"), notice("bad", title, age + (poll.isPaused() ? "Unfreeze the page to try again." : "The page keeps trying."))];
   }
   if (!readiness) return [badge("plain", "Connecting")];
   const missing = nodesAlert(cluster.data);
   const serving = missing ? badge("warn", "Degraded") : badge("good", "Live");
   return [
-    poll.isPaused() ? badge("warn", "Paused") : readiness.ready ? serving : badge("bad", "Not ready"),
+    poll.isPaused() ? badge("warn", "Frozen") : readiness.ready ? serving : badge("bad", "Not ready"),
     missing,
     !readiness.ready && notice("bad", "The daemon is not ready:", readiness.reasons.join("; ")),
     kafka?.error && notice("warn", "Kafka does not answer:", kafka.error),

@@ -1,6 +1,6 @@
 // The names of those who own partitions and key ranges in the group on the screen.
 
-/** @import { Member, Owner } from "./types.js" */
+/** @import { Group, Member, Owner } from "./types.js" */
 
 /** @type {Map<string | undefined, Member>} */
 let members = new Map();
@@ -17,9 +17,15 @@ export function noteMembers(present) {
  */
 export function ownerName({ worker, member_id }) {
   if (worker || !member_id) return worker || "nobody";
-  const client = members.get(member_id)?.client_id ?? "";
+  const client = ownerClient({ member_id }) ?? "";
   return member_id.startsWith(client) ? member_id : `${client} (${member_id})`;
 }
+
+/** Only the users of workers know slots, leases and frontiers. All others are shown lanes and committed offsets. @param {Group} group */
+export const hasWorkers = ({ shared, lanes }) => shared !== undefined && (!lanes || shared.workers.some((worker) => !worker.plain));
+
+/** @param {Owner} owner */
+export const ownerClient = (owner) => members.get(owner.member_id)?.client_id;
 
 /** Kafka writes a host with a slash before it. @param {Owner} owner */
 export const ownerHost = (owner) => members.get(owner.member_id)?.host.replace(/^\//, "");

@@ -1,4 +1,4 @@
-// Parked keys, a running probe and stalled offsets. HTTP has no ACLs, so it shows slots in place of keys.
+// Parked keys, a running probe and stalled offsets. HTTP has no ACLs, so it shows a key's hash, its slot, in place of the key.
 
 /** @import { Group, ParkedKey } from "./types.js" */
 import { groupCommand } from "./command.js";
@@ -27,7 +27,7 @@ export function parkedCard(parked, now) {
   /** @param {ParkedKey} k */
   const id = (k) => `${partitionName(k)} ${k.slot_hex}`;
   return card("Parked keys", filterField("parked"), paged("parked", parked, id, (page) => table(page, id, [
-    ["Key", (k) => [name(partitionName(k)), h("p.muted", {}, `slot ${k.slot_hex}`)], "wide"],
+    ["Partition", (k) => [name(partitionName(k)), h("p.muted", {}, `key hash ${k.slot_hex}`)], "wide"],
     ["Parked", (k) => [`${duration(now - Date.parse(k.since))} ago `, k.revoking && badge("warn", k.delivering ? "delivering" : "revoking"), h("p.muted", {}, k.cause)]],
     ["Retry", (k) => retryCell(k, now), "wide"],
     ["Offset", (k) => number(k.offset), "num"],

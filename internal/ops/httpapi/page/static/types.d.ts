@@ -117,7 +117,7 @@ export interface KeyRetry { state: string; failures: number; retries: number; ne
 export interface Probe { seconds: number; suspect?: Position }
 export interface Position { topic: string; partition: number; offset: Int64 }
 export interface Finding { kind: string; text: string }
-export interface RangeGroup { workers: Owner[]; partitions: Partition[]; read_amplification: number; notes?: string[] }
+export interface RangeGroup { workers: (Owner & { plain?: boolean })[]; partitions: Partition[]; read_amplification: number; notes?: string[] }
 export interface Owner { worker?: string; member_id?: string }
 
 export interface Partition extends Lag {
@@ -153,6 +153,5 @@ export interface Key {
   range: KeyRange;
   frontier: Int64;
   lag?: Int64;
-  shared: boolean;
   parked?: boolean;
 }

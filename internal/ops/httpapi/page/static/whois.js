@@ -25,8 +25,8 @@ export function foundKey() {
   return { ...live, data: { ...(live.data ?? search.data), found_at, also_in, not_found } };
 }
 
-/** @param {string[]} topics @param {string | undefined} header by which the group orders */
-export function whoisCard(topics, header) {
+/** @param {string[]} topics @param {string | undefined} header by which the group orders @param {boolean} workers whether it has any */
+export function whoisCard(topics, header, workers) {
   const found = foundKey();
   return topics.length > 0 && h("section.card.body", { "aria-label": "Whois", "data-key": "whois" },
     h("form.whois", { role: "search", autocomplete: "off", autocapitalize: "off" },
@@ -35,7 +35,7 @@ export function whoisCard(topics, header) {
       select("Encoding", "encoding", ["text", "hex"]),
       h("label", {}, "Partition or lane", h("input", { type: "number", min: 0, name: "partition", value: param("partition"), placeholder: "auto" })),
       h("button.primary", {}, "Find")),
-    found && h("div.answer", {}, loaded(found, answer)),
+    found && h("div.answer", {}, loaded(found, (key) => answer(key, workers))),
     // Only the owner is announced: the offsets change at each refresh.
     h("p.unseen", { "aria-live": "polite" }, found?.data ? ["Owner: ", ownerChip(found.data.range)] : found?.error));
 }
@@ -46,8 +46,8 @@ function select(label, field, values) {
   return h("label", {}, label, h("select", { name: field }, options));
 }
 
-/** @param {Key} key */
-function answer(key) {
+/** @param {Key} key @param {boolean} workers */
+function answer(key, workers) {
   const { range } = key;
   return [
     facts({
@@ -55,10 +55,10 @@ function answer(key) {
       Host: ownerHost(range),
       Partition: name(partitionName(key)),
       Lane: range.lane?.toString(),
-      Slot: key.shared && h("code", {}, slot(key.slot)),
+      Slot: workers && h("code", {}, slot(key.slot)),
       State: key.parked ? badge("warn", "parked") : range.state,
-      Lease: range.lease?.toString(),
-      [key.shared ? "Frontier" : "Committed"]: number(key.frontier),
+      Lease: workers && range.lease?.toString(),
+      [workers ? "Frontier" : "Committed"]: number(key.frontier),
       "Offsets behind": number(key.lag),
       "Seen at offset": key.found_at !== undefined && number(key.found_at),
       Reason: !key.parked && range.reason && name(reason(range.reason)),

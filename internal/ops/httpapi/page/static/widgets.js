@@ -7,6 +7,7 @@ import { number } from "./format.js";
 import { linkWith, param } from "./route.js";
 
 /** @typedef {"good" | "warn" | "bad" | "info" | "plain"} Tone */
+/** @template T @typedef {[label: string, cell: (row: T) => Content, style?: "num" | "wide"]} Column */
 
 /** Shows text that a client chose. Control characters are spelled out: they would hide, or reorder their neighbors. @param {string} text */
 export function name(text) {
@@ -55,7 +56,7 @@ export function loaded({ data, error }, render) {
  * @template T
  * @param {T[]} rows
  * @param {(row: T) => string} key
- * @param {[label: string, cell: (row: T) => Content, style?: "num" | "wide"][]} columns
+ * @param {Column<T>[]} columns
  */
 export function table(rows, key, columns) {
   /** @param {T} row */
