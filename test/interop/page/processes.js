@@ -31,11 +31,14 @@ const cleanEnv = Object.fromEntries(Object.entries(process.env).filter(([name]) 
 const running = new Set();
 process.on("exit", () => running.forEach((child) => child.kill()));
 
+/** Only ends a program that hangs. On a busy machine, creating 100,000 groups on three daemons takes over five minutes. */
+const timeout = 900_000;
+
 /** Runs a program to its end, and rejects if it fails. @param {string} program @param {string[]} args */
-export const run = (program, ...args) => promisify(execFile)(join(bin, program), args, { env: cleanEnv, timeout: 300_000 });
+export const run = (program, ...args) => promisify(execFile)(join(bin, program), args, { env: cleanEnv, timeout });
 
 /** Runs a line as an operator's shell would. @param {string} line */
-export const paste = (line) => promisify(execFile)("bash", ["-c", line], { env: { ...cleanEnv, PATH: `${bin}:${cleanEnv.PATH}` }, timeout: 300_000 });
+export const paste = (line) => promisify(execFile)("bash", ["-c", line], { env: { ...cleanEnv, PATH: `${bin}:${cleanEnv.PATH}` }, timeout });
 
 /** Starts a program that runs until stopAll. @param {string} program @param {string[]} args */
 export function start(program, ...args) {
