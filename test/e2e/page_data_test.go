@@ -128,10 +128,18 @@ func TestAViewCountsOnlyTheMembersThatSubscribeToIt(t *testing.T) {
 		kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("consumer"), kgo.ConsumeTopics(topic), kgo.ServerSideBalancer())
 	}
 	lab.Await(t, func(a *lab.Attempt) {
-		readers := getJSON[httpapi.ViewUsage](d, "/v1/views/orders.x2").Readers
-		require.Len(a, readers, 2)
-		for _, r := range readers {
+		usage := getJSON[httpapi.ViewUsage](d, "/v1/views/orders.x2")
+		require.Empty(a, usage.ReadersError)
+		require.Len(a, usage.Readers, 2)
+		for _, r := range usage.Readers {
 			require.Equal(a, []int{2, 1}, []int{r.Members, r.Subscribers}, r.Group)
 		}
 	})
+}
+
+func TestTheReadersOfAViewAreUnknownWithoutAMeasurement(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "--topics", "orders:1", "--lag-interval", "0")
+	d.says(exitOK, "views create orders.x2 --of orders --factor 2", "")
+	require.Contains(t, getJSON[httpapi.ViewUsage](d, "/v1/views/orders.x2").ReadersError, "has not measured")
 }

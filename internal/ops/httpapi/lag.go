@@ -63,6 +63,7 @@ type ViewUsage struct {
 	View         string       `json:"view"`
 	Readers      []ViewReader `json:"readers"` // by name
 	ReadersTotal int          `json:"readers_total"`
+	ReadersError string       `json:"readers_error,omitempty"` // why the readers are not known
 	Spread       *ViewSpread  `json:"spread,omitempty"`
 	SpreadError  string       `json:"spread_error,omitempty"` // why Spread is absent
 }

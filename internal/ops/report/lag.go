@@ -110,7 +110,11 @@ func (rep *Reporter) ViewUsage(ctx context.Context, name string) (httpapi.ViewUs
 	if rep.cfg.Directory().Views().Named(name) == nil {
 		return out, fmt.Errorf("%w view %s", httpapi.ErrNotFound, name)
 	}
-	for _, pair := range rep.lastLag().Ranked {
+	round := rep.lastLag()
+	if round.Survey.Began.IsZero() {
+		out.ReadersError = "the leader has not measured the groups lately: it is new or busy, or --lag-interval is 0"
+	}
+	for _, pair := range round.Ranked {
 		if g, t := pair.Group, pair.Topic; t.Name == name {
 			out.ReadersTotal++
 			if len(out.Readers) < httpapi.MaxViewReaders {

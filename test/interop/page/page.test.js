@@ -147,6 +147,11 @@ describe("the page", () => {
       await sees(block("retired.x2"), /not serving.*does not exist/);
     }
     await inspectPaused("views");
+    const unmeasured = { view: "clicks.x512", readers: [], readers_total: 0, readers_error: "the leader is new" };
+    await page.route("**/v1/views/clicks.x512", (route) => route.fulfill({ json: unmeasured }));
+    await page.reload();
+    await sees(`${block("clicks.x512")} .readers`, /^ReadersNot known: the leader is new\.$/);
+    await page.unroute("**/v1/views/clicks.x512");
     for (const member of members) member.kill();
     await link("backfill").press("Enter");
     await sees(".tiles", /^Lag~?[1-9][\d,]*records.* behind/);

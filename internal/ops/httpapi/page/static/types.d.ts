@@ -9,7 +9,7 @@ export interface Quorum { voters: number; available: number; majority: number; o
 export interface Commands { flags: string; need_login?: boolean }
 export interface Kafka { cluster_id: string; reachable: boolean; brokers: number[]; error?: string; problem?: string }
 export interface View { view: string; topic: string; factor: number; partitions: number; topic_partitions: number; grown: boolean; listed: boolean; serves: boolean; problem?: string; warnings?: string[] }
-export interface ViewUse { view: string; readers: ({ group: string; members: number; subscribers?: number } & Lag)[]; readers_total: number; spread?: Spread; spread_error?: string }
+export interface ViewUse { view: string; readers: ({ group: string; members: number; subscribers?: number } & Lag)[]; readers_total: number; readers_error?: string; spread?: Spread; spread_error?: string }
 export interface Spread { records: Int64[]; estimated?: boolean }
 export interface Lag { lag_records?: Int64; lag_seconds?: number; lag_estimated?: boolean; lag_error?: string; parked_records?: Int64 }
 export interface LagPoint { time: string; records?: Int64; seconds?: number }

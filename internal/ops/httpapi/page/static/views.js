@@ -38,8 +38,9 @@ function viewBlock(view) {
 }
 
 /** @param {ViewUse} use */
-function readers({ view, readers, readers_total }) {
-  if (readers.length === 0) return h("div.readers", {}, h("strong", {}, "Readers"), h("p.muted", {}, "No group reads this view."));
+function readers({ view, readers, readers_total, readers_error }) {
+  const none = readers_error ? `Not known: ${readers_error}.` : "No group reads this view.";
+  if (readers.length === 0) return h("div.readers", {}, h("strong", {}, "Readers"), h("p.muted", {}, none));
   return h("div.readers", {},
     h("strong", {}, "Readers"),
     paged(`readers of ${view}`, readers, (reader) => reader.group, (page) => table(page, (reader) => reader.group, [
