@@ -125,20 +125,35 @@ func createGroups(brokers []string, topic, prefix, count string) error {
 	const connections = 200
 	var all errgroup.Group
 	for first := range connections {
-		all.Go(func() error {
-			conn, err := load.Dial(brokers[0])
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			conn.Retry, conn.Patience = true, 2*time.Minute // a busy machine may cause an election meanwhile
-			for i := first; i < n && err == nil; i += connections {
-				err = commitOn(conn, load.CommitRequest(fmt.Sprintf("%s%05d", prefix, i), topic, 1, 0))
+		all.Go(func() (err error) {
+			const tries = 5 // the daemon may close a connection, and a Kafka client then opens another
+			next := first
+			for range tries {
+				if next, err = createOnOneConnection(brokers[0], topic, prefix, next, n, connections); !errors.Is(err, io.EOF) {
+					break
+				}
+				log.Printf("the connection was closed at group %d", next)
 			}
 			return err
 		})
 	}
 	return all.Wait()
+}
+
+// createOnOneConnection creates the groups from, from+step, ... below end, and returns the number at which it has stopped.
+func createOnOneConnection(broker, topic, prefix string, from, end, step int) (int, error) {
+	conn, err := load.Dial(broker)
+	if err != nil {
+		return from, err
+	}
+	defer conn.Close()
+	conn.Retry, conn.Patience = true, 2*time.Minute // a busy machine may cause an election meanwhile
+	for i := from; i < end; i += step {
+		if err := commitOn(conn, load.CommitRequest(fmt.Sprintf("%s%05d", prefix, i), topic, 1, 0)); err != nil {
+			return i, err
+		}
+	}
+	return end, nil
 }
 
 func commitOn(conn *load.Conn, req kmsg.Request) error {
