@@ -185,6 +185,12 @@ func TestProvenStalls(t *testing.T) {
 			work("the next", false, stall.Patience/2)
 			work("another", false, stall.Patience/2-interval)
 			work("the last", true, stall.Patience)
+
+			s.group.Topics[0].Positions[0].Steps[0].Offset = 50
+			work("killed", false, interval)
+			s.stays(false, 45*time.Second) // its session
+			work("the heir", false, 2*interval)
+			work("the heir", true, stall.Patience)
 		},
 		"a topic that is no longer read": func(s *story) {
 			s.group.Topics[0].Whole = false

@@ -34,8 +34,6 @@ const (
 	sessionMargin = 15 * time.Second
 	// crashLoop is how many starts without progress prove a stall, however short they were.
 	crashLoop = 3
-	// crashedReaders is how many readers a lane's head must outlive before their progress in other lanes is no excuse. One is an ordinary stop.
-	crashedReaders = 2
 	// restartsWithin is how long an empty group may be one whose members crash.
 	restartsWithin = 10 * time.Minute
 	// abandonedAfter is how long an empty group keeps a stall.
@@ -115,7 +113,8 @@ type rest struct {
 	Head
 	since    time.Time // when it became the head, or its clock was last set back
 	reader   string    // the last member that is known to have had it
-	outlived int       // how many of those have gone
+	outlived bool      // one of those has gone
+	crashes  bool      // they may crash at it, so their progress in other lanes is no excuse
 	due      time.Time // since when a commit is owed; zero: that is not sure
 	clock    progress.Clock
 	met      bool // whether the group has had members since then
@@ -210,7 +209,7 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 		return rest{Head: h, since: r.since}
 	}
 	r.passTo(h.Reader.Member, f.Readers)
-	look := progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken || r.outlived >= crashedReaders}
+	look := progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken || r.crashes}
 	if look.Resets() && !r.stalled {
 		r.since = f.Now
 	}
@@ -239,13 +238,14 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 }
 
 // passTo follows a head from member to member. A record that crashes its readers goes to one after another, and each of them advances in
-// its other lanes until it gets there.
+// its other lanes until it gets there. A single reader that goes is an ordinary stop, unless it had stood still, as for a whole session.
 func (r *rest) passTo(member string, readers progress.Readers) {
 	if member == "" || member == r.reader {
 		return
 	}
 	if r.reader != "" && !readers.Has(r.reader) {
-		r.outlived++
+		r.crashes = r.outlived || r.clock.Waited >= suspectAfter
+		r.outlived = true
 	}
 	r.reader = member
 }
