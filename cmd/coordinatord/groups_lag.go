@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -42,10 +44,12 @@ func estimateMark(l *httpapi.RecordLag) string {
 
 // lagText is the lag of a whole group: in records and time, or in offsets if it has no measurement.
 func lagText(g *httpapi.Group) string {
-	l := &g.RecordLag
+	l, unmeasured := &g.RecordLag, unmeasuredOffsets(g)
 	switch {
 	case l.LagError != "":
 		return "unknown: " + l.LagError
+	case hasNoPosition(g):
+		return "unknown: the group has no commit"
 	case l.LagRecords == nil:
 		return offsetLagText(g)
 	}
@@ -56,7 +60,30 @@ func lagText(g *httpapi.Group) string {
 	if l.LagEstimated {
 		text += " (estimated)"
 	}
+	if unmeasured > 0 {
+		text += fmt.Sprintf("; partitions without a commit have up to %d more", unmeasured)
+	}
 	return text
+}
+
+func hasNoPosition(g *httpapi.Group) bool {
+	return g.LagRecords == nil && g.Lag == 0 && len(g.Offsets) == 0
+}
+
+// unmeasuredOffsets counts the offsets of the partitions that members read, and for which the daemon knows neither a commit nor a start.
+func unmeasuredOffsets(g *httpapi.Group) (sum int64) {
+	assigned := make(map[string][]int32)
+	for i := range g.Members {
+		for _, t := range g.Members[i].Assignment {
+			assigned[t.Topic] = append(assigned[t.Topic], t.Partitions...)
+		}
+	}
+	for _, u := range g.Uncommitted {
+		if u.LagRecords == nil && u.Lag != nil && slices.Contains(assigned[u.Topic], u.Partition) {
+			sum += *u.Lag
+		}
+	}
+	return sum
 }
 
 func offsetLagText(g *httpapi.Group) string {

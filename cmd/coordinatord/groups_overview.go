@@ -143,7 +143,9 @@ func (o overview) limit() (limit, next string) {
 		return o.bottleneck()
 	case len(o.Parked) > 0:
 		return "the records of " + plural(len(o.Parked), "parked key") + " wait for you", o.command("keys list")
-	case o.LagError != "" || o.LagSeconds == nil && o.LagPartial:
+	case unmeasuredOffsets(o.Group) > 0:
+		return "not known, since partitions with records have no commit", "look again after their first commit"
+	case o.LagError != "" || o.LagSeconds == nil && o.LagPartial || hasNoPosition(o.Group):
 		return "not known without the lag", "coordinatord status" + o.connection
 	}
 	return "none; its oldest waiting record is less than " + behindAfter.String() + " old", "nothing"
@@ -156,7 +158,7 @@ func (o overview) isBehind() bool {
 	case o.LagRecords != nil:
 		return *o.LagRecords > 0
 	}
-	return o.Lag > 0
+	return o.Lag > unmeasuredOffsets(o.Group)
 }
 
 func (o overview) stalled() (limit, next string) {
@@ -187,7 +189,7 @@ func (o overview) bottleneck() (limit, next string) {
 		limit, next = "each partition has only one consumer", o.command("lanes enable")
 		switch {
 		case o.onKafka():
-			next = o.command("lanes check")
+			next = "the group has to move to the daemon; meanwhile, " + o.command("lanes check")
 		case o.Lanes != nil && !o.Lanes.BySetting && members >= partitions:
 			return limit + ", since you have switched lanes off", "nothing, or else " + next
 		}

@@ -23,6 +23,20 @@ func withLanes(g *httpapi.Group) *laneconfig.Group {
 	return g.Lanes
 }
 
+// withoutCommit gives a member a partition that has records and no measured lag, as on Kafka before its first commit.
+func withoutCommit(g *httpapi.Group) {
+	g.Members[0].Assignment = []httpapi.TopicPartition{{Topic: "t", Partitions: []int32{2}}}
+	g.Uncommitted = []httpapi.Uncommitted{{Topic: "t", Partition: 2, Lag: new(int64(500))}}
+}
+
+func TestLagWithoutACommitIsNotZero(t *testing.T) {
+	g := behindGroup()
+	withoutCommit(g)
+	require.Equal(t, "9000 records, the oldest 2h0m0s old; partitions without a commit have up to 500 more", lagText(g))
+	g.RecordLag, g.Offsets = httpapi.RecordLag{}, nil
+	require.Equal(t, "unknown: the group has no commit", lagText(g))
+}
+
 func TestOverviewIsOneScreen(t *testing.T) {
 	require.Equal(t, `group billing: Stable, 2 members
 runs:     on the daemon
@@ -63,6 +77,9 @@ func TestOverviewOfALimit(t *testing.T) {
 		{func(g group) { g.LagSeconds = new(5.0) }, "^none", "^nothing$"},
 		{func(g group) { g.RecordLag = httpapi.RecordLag{LagError: "no leader"} }, "^not known", "status"},
 		{func(g group) { g.RecordLag, g.Lag = httpapi.RecordLag{}, 5 }, "only one consumer", "lanes enable"},
+		{func(g group) { g.RecordLag, g.Offsets = httpapi.RecordLag{}, nil }, "^not known", "status"},
+		{func(g group) { g.LagSeconds = new(0.0); withoutCommit(g) }, "^not known.*no commit", "first commit"},
+		{func(g group) { g.LagSeconds = new(0.0); withoutCommit(g); g.Members[0].Assignment = nil }, "^none", "^nothing$"},
 		{func(g group) { g.Members = nil }, "no members", "start its"},
 		{func(g group) { g.Members = g.Members[:1] }, "1 consumer for 2 partitions", "^start more.*lanes enable"},
 		{func(g group) { g.Home = httpapi.HomeKafka }, "only one consumer", "lanes check"},

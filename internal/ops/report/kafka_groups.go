@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/home/migrate"
 	"github.com/coordinatord/coordinatord/internal/home/proof"
+	"github.com/coordinatord/coordinatord/internal/ops/attention"
 	"github.com/coordinatord/coordinatord/internal/ops/httpapi"
 	"github.com/coordinatord/coordinatord/internal/ops/lag"
 )
@@ -135,5 +137,37 @@ func (rep *Reporter) measureKafka(ctx context.Context, d *coordinator.Descriptio
 		g.Topics = append(g.Topics, topic)
 	}
 	rep.includeTopics(ctx, &g, topics)
-	return rep.lag.Meter.Measure(ctx, g)
+	measured := rep.lag.Meter.Measure(ctx, g)
+	doubtUncommitted(&measured)
+	return measured
+}
+
+// doubtUncommitted keeps the lag of a topic without any commit from passing for 0. Members on Kafka may have begun anywhere in it. The
+// lag of the whole group is unknown only if it has no other.
+func doubtUncommitted(g *lag.GroupLag) {
+	var records int64
+	known := false
+	for i := range g.Topics {
+		t := &g.Topics[i]
+		if t.Err != nil || slices.ContainsFunc(t.Partitions, func(p lag.PartitionLag) bool { return !p.Unread }) {
+			known = true
+			continue
+		}
+		var inTopic int64
+		for _, p := range t.Partitions {
+			inTopic += p.End - p.From
+		}
+		t.Err, records = noCommit(inTopic), records+inTopic
+	}
+	if !known {
+		g.Err = cmp.Or(g.Err, noCommit(records))
+	}
+}
+
+// noCommit returns nil if no record can be waiting.
+func noCommit(records int64) error {
+	if records == 0 {
+		return nil
+	}
+	return fmt.Errorf("the group has no commit, and up to %s may be waiting", attention.Count(int(records), "record"))
 }
