@@ -218,6 +218,22 @@ func (f *resetFlags) planReset(ctx context.Context, client *kgo.Client, cmd *cob
 	return r, nil
 }
 
+// skipsText spares the operator a comparison of all rows. The current offset of a split partition is that of its slowest key.
+func skipsText(moves []move) string {
+	var skipped int64
+	for _, m := range moves {
+		from := m.LogStart
+		if m.Current != nil {
+			from = max(from, *m.Current)
+		}
+		skipped += max(0, m.New-from)
+	}
+	if skipped == 0 {
+		return "No record would be skipped."
+	}
+	return "Up to " + plural(int(skipped), "record") + " would be skipped."
+}
+
 func (a *app) printReset(f *resetFlags, r *resetReport, running bool) (err error) {
 	if f.output == formatJSON {
 		return a.printJSON(r)
@@ -241,7 +257,7 @@ func (a *app) printReset(f *resetFlags, r *resetReport, running bool) (err error
 	}
 	switch {
 	case !f.execute:
-		_, err = fmt.Fprintln(a.stdout, "Nothing has been changed; add --execute to apply.")
+		_, err = fmt.Fprintln(a.stdout, skipsText(r.Moves), "Nothing has been changed; add --execute to apply.")
 	case r.Paused:
 		_, err = fmt.Fprintln(a.stdout, "The group stays paused. After groups resume, its members go on at the new offsets.")
 	case running:

@@ -39,6 +39,8 @@ func TestAResetBetweenTheLanesNeedsForce(t *testing.T) {
 	for _, target := range []string{"--to-earliest", "--to-latest", "--to-datetime 2001-01-01", fmt.Sprint("--to-offset ", low-1), fmt.Sprint("--to-offset ", high)} {
 		require.NotContains(t, d.says(exitOK, reset+target, "^orders").stdout, "--force", target)
 	}
+	d.says(exitOK, reset+"--to-earliest", `^No record would be skipped\.`)
+	d.says(exitOK, reset+"--shift-by 3", `^Up to 3 records would be skipped\.`)
 	d.says(exitOK, reset+"--shift-by 1 --execute --force", fmt.Sprintf(`^orders +0 +%d +%d .*repeats up to %d records`, low, low+1, high-low-1))
 	require.NotContains(t, d.says(exitOK, reset+"--shift-by -1 --execute", "^orders").stdout, "repeats", "the lanes are level")
 }

@@ -71,7 +71,7 @@ func TestTheGuideAsPrinted(t *testing.T) {
 
 	// The replay brings the skipped record back, which gives the page's other way on its turn.
 	retry := g.take("keys retry")
-	g.run(g.take("reset-offsets"), "--execute")
+	g.run(g.take("reset-offsets"), "^No record would be skipped", "--execute")
 	s.forget()
 	crashes := s.crashes.Load()
 	g.run(g.take("--running --execute"))
