@@ -70,11 +70,11 @@ func stallAdvice(g overview, s *laneconfig.Stall) (lines []string) {
 	}
 	lanes := g.lanesOn()
 	workers := g.Shared != nil && !lanes
-	lines = append(lines, "If one record fails, there or later in its batch, park its key. The consumer's log has its OFFSET:")
+	lines = append(lines, "If one record fails, there or later in its batch, park its key. Take its PARTITION and OFFSET from the consumer's log:")
 	if !lanes && !workers {
 		lines = append(lines, "  "+g.command("lanes enable"))
 	}
-	lines = append(lines, "  "+g.command("keys park", fmt.Sprintf("--topic %s --partition %d --offset OFFSET", s.Topic, s.Partition)))
+	lines = append(lines, "  "+g.command("keys park", "--topic "+s.Topic+" --partition PARTITION --offset OFFSET"))
 	if workers || lanes && g.Lanes.ParkAfter != 0 {
 		return lines
 	}

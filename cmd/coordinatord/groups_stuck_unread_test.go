@@ -13,5 +13,5 @@ func TestOnlyARecordThatWasReadGetsTheAdviceToPark(t *testing.T) {
 	g := httpapi.Group{Group: "g", Stalls: []laneconfig.Stall{{Topic: "t", Partition: 2, Offset: 7, Seconds: 61, Unread: "broker 1 is slow"}}}
 	require.Equal(t, []string{"possibly stalled: t/2 at offset 7, for 1m1s; broker 1 is slow"}, stallLines(overview{Group: &g}))
 	g.Stalls = append(g.Stalls, laneconfig.Stall{Topic: "t", Partition: 3})
-	require.Contains(t, stallLines(overview{Group: &g}), "  coordinatord keys park --group g --topic t --partition 3 --offset OFFSET")
+	require.Contains(t, stallLines(overview{Group: &g}), "  coordinatord keys park --group g --topic t --partition PARTITION --offset OFFSET")
 }

@@ -106,7 +106,7 @@ func TestDescribeNamesAStallAndASuspect(t *testing.T) {
 	require.NotContains(t, text(), "reset-offsets", "that could replay the topic's history")
 	g.Stalls[0].Uncommitted = false
 	require.Regexp(t, `(?s)^stalled: t/2 at offset 7, for 1m1s\n.*lanes enable.*keys park.*--park-after 1m\n$`, text())
-	require.Contains(t, text(), `keys park --group 'it'\''s $HOME' --topic t --partition 2 `)
+	require.Contains(t, text(), `keys park --group 'it'\''s $HOME' --topic t --partition PARTITION `)
 	g.Lanes = &laneconfig.Group{Mode: "no-merge", Force: true}
 	require.Contains(t, text(), "--park-after 1m\n")
 	g.Lanes.ParkAfter = lane.MinParkAfter

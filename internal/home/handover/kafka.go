@@ -139,7 +139,7 @@ func (m *Machine) kafkaSlowFirst(r *Result) Action {
 	}
 	switch p, slow := m.reviewSlowMembers(r); p {
 	case revoking, heldUp:
-		return m.stay(retryPoll, slowReason(slow))
+		return m.stay(retryPoll, "the takeover "+slowReason(slow))
 	case outlasted:
 		m.fitness.refusal, m.fitness.blamed = m.blameSlow(slow)
 		return m.stay(kafkaPoll, m.fitness.refusal)
@@ -168,7 +168,7 @@ func (m *Machine) kafkaInspect(r *Result) Action {
 	case m.view.Urged && len(stable.Members) > 0 && stable.Bound == "":
 		m.kafka.Spec = stable.Spec
 	case !compared || m.now.Sub(m.settled) < settleTime || slices.ContainsFunc(m.kafka.Members, silent):
-		return m.stay(m.membersPoll(), "the takeover waits for the group to be stable; if its members keep crashing, run keys park or stop them all")
+		return m.stay(m.membersPoll(), "the takeover waits until the group has gone a while without a rebalance; only if its members keep crashing, run keys park or stop them all")
 	}
 	if m.stillRefused() {
 		m.slow = slowMembers{}

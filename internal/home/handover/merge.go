@@ -99,7 +99,7 @@ func (m *Machine) mergeSlowFirst(r *Result) Action {
 		return m.pause(retryPoll)
 	}
 	if p, slow := m.reviewSlowMembers(r); p == heldUp {
-		return m.stay(retryPoll, m.returnCause()+"; "+slowReason(slow))
+		return m.stay(retryPoll, m.returnCause()+"; the return "+slowReason(slow))
 	}
 	return m.enter(home.Returning, m.returnCause())
 }

@@ -138,5 +138,5 @@ func (m *Machine) slowCause() string {
 }
 
 func slowReason(slow Member) string {
-	return "the slow member " + slow.ID + " gives up its partitions first, or its session ends"
+	return "waits until the member " + slow.ID + " has finished its poll, or its session has ended"
 }
