@@ -90,7 +90,7 @@ func (o overview) rollback() string {
 	}
 	switch {
 	case o.Scaling != nil:
-		verdict = "only by streams undo, since it is scaled"
+		return "only by streams undo, since it is scaled"
 	case o.Phase == home.Returning.String() && len(o.Members) > 0:
 		verdict = "under way"
 	case guarded && o.NeedsStop != "":

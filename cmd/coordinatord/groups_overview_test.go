@@ -56,7 +56,7 @@ func TestOverviewOfARollback(t *testing.T) {
 		`^safe once its lanes have merged`:                     func(g group) { withLanes(g).Mode = "off" },
 		`^safe after groups export.*; up to 8`:                 func(g group) { g.Phase, g.Members, withLanes(g).Spread = "unguarded", nil, 8 },
 		`^only once .* stopped, since it reads a view$`:        func(g group) { g.NeedsStop = "it reads a view" },
-		`^only by streams undo`:                                func(g group) { g.Scaling = &httpapi.Scaling{Factor: 2} },
+		`^only by streams undo, since it is scaled$`:           func(g group) { g.Scaling, g.Reason = &httpapi.Scaling{Factor: 2}, "it is scaled in place" },
 		`^under way \(a member waits\)$`:                       func(g group) { g.Phase, g.Reason = "returning", "a member waits" },
 		`^not safe: Kafka is slow$`:                            func(g group) { g.Phase, g.Reason = "unguarded", "Kafka is slow" },
 		`^not safe: another client`:                            func(g group) { g.Phase, g.Reason = httpapi.PhaseMirrorStopped, "another client" },

@@ -24,6 +24,16 @@ type query struct {
 	result   chan queryResult // capacity 1
 }
 
+// gaveUpError wraps the error of a context, whose own text would tell an operator nothing.
+type gaveUpError struct {
+	text  string
+	cause error
+}
+
+func (e gaveUpError) Error() string { return e.text }
+
+func (e gaveUpError) Unwrap() error { return e.cause }
+
 // queryResult is the response to a query; status 0: the leader was lost.
 type queryResult struct {
 	status int
@@ -55,13 +65,13 @@ func (r *Router) Query(ctx context.Context, target string) (status int, body []b
 				}
 			case <-ctx.Done():
 				to.link.drop(&q.sequence)
-				return 0, nil, fmt.Errorf("the leader has not responded: %w", ctx.Err())
+				return 0, nil, gaveUpError{"the leader has not responded", ctx.Err()}
 			}
 		}
 		select { // the router is about to notice the end of the link
 		case <-time.After(retryDelay):
 		case <-search.Done():
-			return 0, nil, fmt.Errorf("the leader was lost: %w", search.Err())
+			return 0, nil, gaveUpError{"the leader was lost", search.Err()}
 		}
 	}
 }
@@ -78,7 +88,7 @@ func (r *Router) await(ctx context.Context) (*route, error) {
 		select {
 		case <-found:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("no leader was found: %w", ctx.Err())
+			return nil, gaveUpError{"no leader was found", ctx.Err()}
 		}
 	}
 }

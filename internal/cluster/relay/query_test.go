@@ -24,6 +24,6 @@ func TestQueryAwaitsALeaderThatWaitsForKafka(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 200, status)
 		_, _, err = r.nodes[1].router.Query(t.Context(), "1m")
-		require.ErrorContains(t, err, "the leader has not responded")
+		require.EqualError(t, err, "the leader has not responded")
 	})
 }
