@@ -199,7 +199,7 @@ func (m *Machine) wantsRetries(name string) bool {
 
 func (m *Machine) retryNotes(name string) []string { return ranges.RetryNotes(m.groupNamed(name)) }
 
-// Readers returns who reads each lane of a group, for the judgement of its stalls; nil if it has no lanes.
+// Readers returns who reads each lane and whole partition of a group, for the judgement of its stalls.
 func (m *Machine) Readers(name string) progress.Readers {
 	if g := m.loaded[name]; g != nil {
 		return ranges.Readers(&g.Group)

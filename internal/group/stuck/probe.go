@@ -12,7 +12,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/group/layout"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/lane/probe"
-	"github.com/coordinatord/coordinatord/internal/lane/progress"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -102,33 +101,6 @@ func positionsOf(g *kind.Group) (positions []probe.Position) {
 		})
 	}
 	return positions
-}
-
-// Readers returns the plain owners of a group with lanes, and nil for any other group, whose fetches are not followed for long.
-func Readers(g *kind.Group) progress.Readers {
-	// A client with a full queue rests from all its lanes. One that has paused a lane fetches the others meanwhile.
-	const pausedAfter = 30 * time.Second
-	if g.Image == nil || !layout.HasSplit(g.Image) {
-		return nil
-	}
-	positions, leastIdle := positionsOf(g), make(map[string]time.Duration)
-	readingOf := func(at probe.Position) event.Reading {
-		r, _ := g.Observed.ReadingOf(at.Topic, at.Partition, at.Range)
-		return r
-	}
-	for _, at := range positions {
-		if least, seen := leastIdle[at.Owner]; !seen || readingOf(at).Idle < least {
-			leastIdle[at.Owner] = readingOf(at).Idle
-		}
-	}
-	readers := make(progress.Readers)
-	for _, at := range positions {
-		if r, in := readingOf(at), (progress.Partition{Topic: at.Topic, Number: at.Partition}); r.GrantedAt > 0 {
-			balks := r.Rewound || r.Fetched && r.Idle > leastIdle[at.Owner]+pausedAfter
-			readers[in] = append(readers[in], progress.Reader{Member: at.Owner, Slots: at.Range, Balks: balks, Overtaken: r.Overtaken})
-		}
-	}
-	return readers
 }
 
 // appendCut appends the parts of a partition.

@@ -6,7 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Reader is the owner of a lane, as the daemon's record of its fetches shows it. The zero value says that there is no such record.
+// Reader is the plain member that has a lane or a whole partition. The zero value says that none is known.
+// Balks and Overtaken come from the daemon's record of its fetches, which it keeps only while a group is split.
 type Reader struct {
 	Member    string
 	Slots     keyrange.Range
@@ -20,7 +21,7 @@ type Partition struct {
 	Number int32
 }
 
-// Readers has the readers of a group's lanes. It may be nil.
+// Readers has the readers of a group's lanes and whole partitions. It may be nil.
 type Readers map[Partition][]Reader
 
 // Of returns the reader of the first of some slots.
@@ -35,7 +36,7 @@ func (all Readers) Of(topic string, partition int32, slots keyrange.Range) Reade
 
 // Has reports whether a member reads any lane.
 func (all Readers) Has(member string) bool {
-	for _, readers := range all {
+	for _, readers := range all { // the order is not seen
 		if slices.ContainsFunc(readers, func(r Reader) bool { return r.Member == member }) {
 			return true
 		}

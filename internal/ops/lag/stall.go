@@ -52,7 +52,7 @@ func (g *GroupLag) addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
 		if part.amount.Records() == 0 || offset >= p.log.stable {
 			continue
 		}
-		h := stall.Head{Topic: t.Name, Partition: p.Partition, At: offset, Offset: offset, Slots: part.Slots, End: p.log.stable}
+		h := stall.Head{Topic: t.Name, Partition: p.Partition, At: offset, Offset: offset, Time: part.amount.oldest, Slots: part.Slots, End: p.log.stable}
 		h.Reader = g.readers.Of(t.Name, p.Partition, part.Slots)
 		if part.committed < p.log.start || part.allKeys() { // retention and compaction are no progress
 			h.At = max(-1, part.committed)

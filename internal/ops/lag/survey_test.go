@@ -163,6 +163,23 @@ func TestProvenStalls(t *testing.T) {
 			s.stays(false, stall.Patience)
 			s.stays(true, stall.Patience)
 		},
+		"a lane that is ahead waits for its member's older records, although a rebalance has made that fetch it again": func(s *story) {
+			const half = 1 << 31
+			s.write(1000, 10, evenKeys)
+			s.group.Readers = progress.Readers{{Topic: topicName}: {
+				{Member: "m", Slots: keyrange.Range{Hi: half - 1}, Balks: true}, {Member: "m", Slots: keyrange.Range{Lo: half, Hi: math.MaxUint32}, Balks: true},
+			}}
+			s.group.Topics[0].Positions[0].Steps = []Step{{0, 500}, {half, 0}}
+			other := &s.group.Topics[0].Positions[0].Steps[1].Offset
+			for ; *other < 500+10*int64(stall.Patience/interval-2); *other += 10 {
+				s.stays(false, interval)
+			}
+			for range 4 {
+				*other += 10
+				s.pass(1)
+			}
+			s.stays(true, interval)
+		},
 		"a record crashes one member after another, while each advances in another lane": func(s *story) {
 			const half = 1 << 31
 			s.write(3000, 10, evenKeys)

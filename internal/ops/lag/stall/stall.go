@@ -63,6 +63,7 @@ type Place struct {
 type Head struct {
 	Place
 	Offset   int64
+	Time     time.Time // of the record; zero: not known
 	Slots    keyrange.Range
 	End      int64 // of the log
 	Evidence Evidence
@@ -177,25 +178,26 @@ func (w *Watch) Next(f *Facts) *Watch {
 			next.rests = append(next.rests, r)
 		}
 	}
-	busy := make(map[string]bool)
+	advances := make(map[string]*advance) // by member
 	for _, h := range f.Heads {
 		if h.Reader.Member == "" {
 			continue
 		}
-		partition := progress.Partition{Topic: h.Topic, Number: h.Partition}
+		partition := h.partition()
 		next.backlogs[partition] = w.backlogs[partition].Noted(time.Duration(f.Now.UnixNano()), h.End, suspectAfter/3)
-		_, rested := before[h.Place]
-		busy[h.Reader.Member] = busy[h.Reader.Member] || !rested && next.backlogs[partition].Has(h.Offset)
+		if _, rested := before[h.Place]; !rested && next.backlogs[partition].Has(h.Offset) {
+			advances[h.Reader.Member] = advances[h.Reader.Member].to(h)
+		}
 	}
 	for _, h := range f.Heads {
-		next.rests = append(next.rests, next.follow(before[h.Place], h, &w.last, busy[h.Reader.Member]))
+		next.rests = append(next.rests, next.follow(before[h.Place], h, &w.last, advances[h.Reader.Member]))
 	}
 	next.last.Heads, next.last.Readers, next.last.Unmeasured = nil, nil, nil
 	return next
 }
 
-// follow adds the last measurement to a rest, which is zero for a new head. busy is for [progress.Look].
-func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
+// follow adds the last measurement to a rest, which is zero for a new head. advanced is that of the head's member.
+func (w *Watch) follow(r rest, h Head, before *Facts, advanced *advance) rest {
 	f := &w.last
 	// Behind a last record, only the new one is certainly owed.
 	if r.since.IsZero() || r.Evidence == Last && h.Evidence != Last && h.Evidence != Unsubscribed && w.habit != commitsNext {
@@ -209,7 +211,8 @@ func (w *Watch) follow(r rest, h Head, before *Facts, busy bool) rest {
 		return rest{Head: h, since: r.since}
 	}
 	r.passTo(h.Reader.Member, f.Readers)
-	look := progress.Look{Owed: true, Busy: busy, Balks: h.Reader.Balks || h.Offset < h.Reader.Overtaken || r.crashes}
+	balks := h.Reader.Balks || h.Offset < h.Reader.Overtaken || r.crashes
+	look := progress.Look{Owed: true, Busy: advanced != nil, Balks: balks && !advanced.isBefore(h)}
 	if look.Resets() && !r.stalled {
 		r.since = f.Now
 	}
