@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -44,7 +42,7 @@ func estimateMark(l *httpapi.RecordLag) string {
 
 // lagText is the lag of a whole group: in records and time, or in offsets if it has no measurement.
 func lagText(g *httpapi.Group) string {
-	l, unmeasured := &g.RecordLag, unmeasuredOffsets(g)
+	l := &g.RecordLag
 	switch {
 	case l.LagError != "":
 		return "unknown: " + l.LagError
@@ -60,30 +58,11 @@ func lagText(g *httpapi.Group) string {
 	if l.LagEstimated {
 		text += " (estimated)"
 	}
-	if unmeasured > 0 {
-		text += fmt.Sprintf("; partitions without a commit have up to %d more", unmeasured)
-	}
 	return text
 }
 
 func hasNoPosition(g *httpapi.Group) bool {
 	return g.LagRecords == nil && g.Lag == 0 && len(g.Offsets) == 0
-}
-
-// unmeasuredOffsets counts the offsets of the partitions that members read, and for which the daemon knows neither a commit nor a start.
-func unmeasuredOffsets(g *httpapi.Group) (sum int64) {
-	assigned := make(map[string][]int32)
-	for i := range g.Members {
-		for _, t := range g.Members[i].Assignment {
-			assigned[t.Topic] = append(assigned[t.Topic], t.Partitions...)
-		}
-	}
-	for _, u := range g.Uncommitted {
-		if u.LagRecords == nil && u.Lag != nil && slices.Contains(assigned[u.Topic], u.Partition) {
-			sum += *u.Lag
-		}
-	}
-	return sum
 }
 
 func offsetLagText(g *httpapi.Group) string {

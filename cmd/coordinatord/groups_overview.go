@@ -109,6 +109,9 @@ func (o overview) rollback() string {
 	if o.Reason != "" {
 		verdict += " (" + o.Reason + ")"
 	}
+	if len(o.Views) > 0 {
+		cost += "; Kafka has no views, so its consumers must read the real topic there, and records can repeat"
+	}
 	return verdict + cost
 }
 
@@ -129,8 +132,11 @@ func (o overview) limit() (limit, next string) {
 		return "not known", "grant the daemon's user the missing ACL"
 	case o.State == "NotReady":
 		return "the topics of its topology are missing, or do not fit it", "mend the topics that are named below"
+	case len(o.Members) == 0 && firstRead(o.Stalls) != nil:
+		limit, _ = o.stalled()
+		return "it has no members, and " + limit, "if they keep crashing, see the advice below; otherwise start them"
 	case len(o.Members) == 0:
-		return "it has no members", "start its consumers"
+		return "it has no members", "start its consumers, unless they assign partitions themselves"
 	case len(o.Stalls) > 0:
 		return o.stalled()
 	case slices.ContainsFunc(o.Members, func(m httpapi.Member) bool { return m.Silent }):
@@ -139,13 +145,15 @@ func (o overview) limit() (limit, next string) {
 		return "its lanes are being merged, and the faster ones may wait for the slowest", "wait; a note below names any cause that lasts"
 	case o.Lanes != nil && o.Lanes.Rate != nil && o.Lanes.Rate.Reached:
 		return rateText(o.Lanes.MaxRate), "for more, raise --max-rate of lanes enable"
+	case o.isBehind() && o.LagUndecided:
+		return "its oldest record waits for a producer's open transaction", "end that transaction; kafka-transactions find-hanging finds one that hangs"
 	case o.isBehind():
 		return o.bottleneck()
 	case len(o.Parked) > 0:
 		return "the records of " + plural(len(o.Parked), "parked key") + " wait for you", o.command("keys list")
-	case unmeasuredOffsets(o.Group) > 0:
-		return "not known, since partitions with records have no commit", "look again after their first commit"
-	case o.LagError != "" || o.LagSeconds == nil && o.LagPartial || hasNoPosition(o.Group):
+	case o.LagError != "":
+		return "not known without the lag", "see why the lag is unknown, and look again"
+	case o.LagSeconds == nil && o.LagPartial || hasNoPosition(o.Group):
 		return "not known without the lag", "coordinatord status" + o.connection
 	}
 	return "none; its oldest waiting record is less than " + behindAfter.String() + " old", "nothing"
@@ -158,7 +166,7 @@ func (o overview) isBehind() bool {
 	case o.LagRecords != nil:
 		return *o.LagRecords > 0
 	}
-	return o.Lag > unmeasuredOffsets(o.Group)
+	return o.LagError == "" && o.Lag > 0
 }
 
 func (o overview) stalled() (limit, next string) {
@@ -170,10 +178,28 @@ func (o overview) stalled() (limit, next string) {
 		"look for a failing record in its consumer's log, and see the advice below"
 }
 
+// partitions returns how many members can get whole partitions. The range assignor gives the same members those of each topic.
+func (o overview) partitions() (n int) {
+	if o.Protocol != "range" {
+		return len(o.Offsets) + len(o.Uncommitted)
+	}
+	byTopic := make(map[string]int)
+	for i := range o.Offsets {
+		byTopic[o.Offsets[i].Topic]++
+	}
+	for i := range o.Uncommitted {
+		byTopic[o.Uncommitted[i].Topic]++
+	}
+	for _, count := range byTopic {
+		n = max(n, count)
+	}
+	return n
+}
+
 // bottleneck is limit for a group that works, and is behind.
 func (o overview) bottleneck() (limit, next string) {
 	const more = "start more consumers"
-	members, partitions := len(o.Members), len(o.Offsets)+len(o.Uncommitted)
+	members, partitions := len(o.Members), o.partitions()
 	switch {
 	case o.isStreams():
 		factor := int32(2)
@@ -185,16 +211,22 @@ func (o overview) bottleneck() (limit, next string) {
 		return o.Shared.Notes[0], "make the handler faster"
 	case o.hasWorkers():
 		return "the number of its workers", "start more workers"
+	case len(o.Views) > 0 && members < partitions:
+		return fmt.Sprintf("it has %s for %d partitions", plural(members, "consumer"), partitions), more
+	case len(o.Views) > 0:
+		return "each partition of its view has only one consumer", "create a view with a larger factor, and take the group there with views move"
 	case o.onKafka() || !o.lanesOn():
 		limit, next = "each partition has only one consumer", o.command("lanes enable")
-		switch {
-		case o.onKafka():
+		if o.onKafka() {
 			next = "the group has to move to the daemon; meanwhile, " + o.command("lanes check")
-		case o.Lanes != nil && !o.Lanes.BySetting && members >= partitions:
-			return limit + ", since you have switched lanes off", "nothing, or else " + next
 		}
 		if members < partitions {
-			return fmt.Sprintf("it has %s for %d partitions", plural(members, "consumer"), partitions), more + "; to share a partition, " + next
+			limit, next = fmt.Sprintf("it has %s for %d partitions", plural(members, "consumer"), partitions), more+"; to share a partition, "+next
+		} else if o.Lanes != nil && !o.Lanes.BySetting && !o.onKafka() {
+			limit, next = limit+", since you have switched lanes off", "nothing, or else "+next
+		}
+		if o.onKafka() {
+			limit += ", unless a consumer hangs, which the daemon does not see on Kafka"
 		}
 		return limit, next
 	}

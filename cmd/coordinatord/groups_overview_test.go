@@ -23,20 +23,6 @@ func withLanes(g *httpapi.Group) *laneconfig.Group {
 	return g.Lanes
 }
 
-// withoutCommit gives a member a partition that has records and no measured lag, as on Kafka before its first commit.
-func withoutCommit(g *httpapi.Group) {
-	g.Members[0].Assignment = []httpapi.TopicPartition{{Topic: "t", Partitions: []int32{2}}}
-	g.Uncommitted = []httpapi.Uncommitted{{Topic: "t", Partition: 2, Lag: new(int64(500))}}
-}
-
-func TestLagWithoutACommitIsNotZero(t *testing.T) {
-	g := behindGroup()
-	withoutCommit(g)
-	require.Equal(t, "9000 records, the oldest 2h0m0s old; partitions without a commit have up to 500 more", lagText(g))
-	g.RecordLag, g.Offsets = httpapi.RecordLag{}, nil
-	require.Equal(t, "unknown: the group has no commit", lagText(g))
-}
-
 func TestOverviewIsOneScreen(t *testing.T) {
 	require.Equal(t, `group billing: Stable, 2 members
 runs:     on the daemon
@@ -56,6 +42,7 @@ func TestOverviewOfARollback(t *testing.T) {
 		`^safe once its lanes have merged`:                     func(g group) { withLanes(g).Mode = "off" },
 		`^safe after groups export.*; up to 8`:                 func(g group) { g.Phase, g.Members, withLanes(g).Spread = "unguarded", nil, 8 },
 		`^only once .* stopped, since it reads a view$`:        func(g group) { g.NeedsStop = "it reads a view" },
+		`^only once .*; Kafka has no views.*real topic`:        func(g group) { g.NeedsStop, g.Views = "it reads a view", []string{"v"} },
 		`^only by streams undo, since it is scaled$`:           func(g group) { g.Scaling, g.Reason = &httpapi.Scaling{Factor: 2}, "it is scaled in place" },
 		`^under way \(a member waits\)$`:                       func(g group) { g.Phase, g.Reason = "returning", "a member waits" },
 		`^not safe: Kafka is slow$`:                            func(g group) { g.Phase, g.Reason = "unguarded", "Kafka is slow" },
@@ -75,14 +62,18 @@ func TestOverviewOfALimit(t *testing.T) {
 		limit, next string
 	}{
 		{func(g group) { g.LagSeconds = new(5.0) }, "^none", "^nothing$"},
-		{func(g group) { g.RecordLag = httpapi.RecordLag{LagError: "no leader"} }, "^not known", "status"},
+		{func(g group) { g.RecordLag, g.Lag = httpapi.RecordLag{LagError: "no commit"}, 5 }, "^not known", "why the lag is unknown"},
 		{func(g group) { g.RecordLag, g.Lag = httpapi.RecordLag{}, 5 }, "only one consumer", "lanes enable"},
 		{func(g group) { g.RecordLag, g.Offsets = httpapi.RecordLag{}, nil }, "^not known", "status"},
-		{func(g group) { g.LagSeconds = new(0.0); withoutCommit(g) }, "^not known.*no commit", "first commit"},
-		{func(g group) { g.LagSeconds = new(0.0); withoutCommit(g); g.Members[0].Assignment = nil }, "^none", "^nothing$"},
+		{func(g group) { g.LagUndecided = true }, "open transaction", "^end that"},
+		{func(g group) { g.Views = []string{"v"} }, "its view has only one", "larger factor"},
+		{func(g group) { g.Views, g.Members = []string{"v"}, g.Members[:1] }, "1 consumer for 2", "^start more consumers$"},
+		{func(g group) { g.Offsets = append(g.Offsets, httpapi.Offset{Topic: "second"}) }, "2 consumers for 3", "^start more"},
+		{func(g group) { g.Protocol, g.Offsets = "range", append(g.Offsets, httpapi.Offset{Topic: "second"}) }, "only one consumer", "^coordinatord lanes enable"},
+		{func(g group) { g.Members, g.Stalls = nil, []laneconfig.Stall{{Topic: "t", Offset: 7}} }, "no members, and t/0 .* offset 7", "keep crashing"},
 		{func(g group) { g.Members = nil }, "no members", "start its"},
 		{func(g group) { g.Members = g.Members[:1] }, "1 consumer for 2 partitions", "^start more.*lanes enable"},
-		{func(g group) { g.Home = httpapi.HomeKafka }, "only one consumer", "lanes check"},
+		{func(g group) { g.Home = httpapi.HomeKafka }, "only one consumer, unless a consumer hangs", "lanes check"},
 		{func(g group) { g.Phase = httpapi.PhaseBothSides }, "both sides", "^stop"},
 		{func(g group) { g.Pause = &laneconfig.Pause{} }, "paused", "groups resume"},
 		{func(g group) { g.Stalls = []laneconfig.Stall{{Topic: "t", Offset: 7}} }, "t/0 .* offset 7", "failing record"},

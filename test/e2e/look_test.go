@@ -264,7 +264,7 @@ func TestEachGroupIsListedOnceByItsHome(t *testing.T) {
 			require.Equal(t, []string{"other Stable"}, groupsAt(t, d.Bootstrap, "Stable"))
 			require.Len(t, getJSON[httpapi.Groups](d, "/v1/groups").Groups, 8)
 			require.Regexp(t, `(?s)Stable.*1 member.*runs: +on Kafka: --coordinate-groups.* t:0`, d.run("groups", "describe", "other").stdout)
-			d.says(exitOK, "groups describe other", `^lag: +unknown: the group has no commit, and up to 20 records may be waiting\nlimit: +not known`)
+			d.says(exitOK, "groups describe other", `^lag: +unknown: partitions without a commit have up to 20 records\nlimit: +not known`)
 			require.Nil(t, d.group("other").LagRecords)
 			status, _ := d.get("/v1/groups/other/lag")
 			require.Equal(t, http.StatusServiceUnavailable, status, "an autoscaler must not take it for 0")

@@ -17,6 +17,7 @@ type RecordLag struct {
 	LagRecords   *int64   `json:"lag_records,omitempty"`   // unprocessed records; absent: unknown
 	LagSeconds   *float64 `json:"lag_seconds,omitempty"`   // the age of the oldest one, 0 without any; absent: unknown
 	LagEstimated bool     `json:"lag_estimated,omitempty"` // they are not counted
+	LagUndecided bool     `json:"lag_undecided,omitempty"` // the oldest one waits for the end of a producer's transaction
 	LagError     string   `json:"lag_error,omitempty"`     // why the records are unknown, if a measurement has failed
 
 	ParkedRecords int64 `json:"parked_records,omitempty"` // records of parked keys, which are no part of the lag

@@ -128,6 +128,7 @@ type Group struct {
 	Offsets      []Offset `json:"offsets"` // by topic and partition
 	// Uncommitted are the other partitions of the topics that the group has offsets or assignments of, in the same order.
 	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
+	Views       []string      `json:"views,omitempty"` // among those topics
 	// Lag is the sum over the partitions of both lists whose lag is known; LagPartial says that some are not.
 	Lag        int64 `json:"lag"`
 	LagPartial bool  `json:"lag_partial"`

@@ -17,6 +17,8 @@ type Amount struct {
 	Estimated bool
 	// Unsampled says that no record of some partition was read, so that its estimate rests on offsets alone.
 	Unsampled bool
+	// Undecided says that the oldest record waits for the end of a producer's transaction, and not for a consumer.
+	Undecided bool
 
 	records float64   // rounded only at the end, or the errors of many small key ranges would add up
 	oldest  time.Time // zero: there is no record, or its time is unknown
@@ -31,6 +33,7 @@ func (a *Amount) Add(b Amount) {
 	a.parked += b.parked
 	if a.oldest.IsZero() || !b.oldest.IsZero() && b.oldest.Before(a.oldest) {
 		a.oldest = b.oldest
+		a.Undecided = b.Undecided || a.Undecided && b.records == 0
 	}
 }
 

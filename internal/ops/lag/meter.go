@@ -182,6 +182,8 @@ func (p *PartitionLag) sum() {
 			p.From = min(p.From, max(part.from, w.start))
 		}
 	}
+	// The time of an undecided record is an estimate, and all others of its partition are older.
+	p.Undecided = p.Undecided && !slices.ContainsFunc(p.parts, func(other part) bool { return other.amount.records > 0 && !other.amount.Undecided })
 	if p.Unread {
 		p.Amount = Amount{}
 	}

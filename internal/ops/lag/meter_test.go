@@ -235,6 +235,8 @@ func TestRecordsBehindAnOpenTransaction(t *testing.T) {
 		require.True(t, got.Estimated)
 		require.EqualValues(t, 80, got.Records())
 		requireAge(t, got, time.Minute)
+		require.True(t, got.Undecided)
+		require.False(t, meter.Measure(t.Context(), readerAt(kind, 5).group()).Undecided, "older records wait for the consumer")
 		m.stable = 0
 		requireCounted(t, meter.Measure(t.Context(), g), 0, 0)
 	})

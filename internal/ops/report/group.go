@@ -88,6 +88,7 @@ func (rep *Reporter) Group(ctx context.Context, name string) (httpapi.Group, boo
 		g.Reason = missing.Error()
 	}
 	addUncommitted(&g, &measured, topics)
+	g.Views = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return rep.cfg.Directory().Views().Named(topic) == nil })
 	g.Parked = rep.parkedJSON(g.Group, d.Parked, &measured)
 	excludeParked(&g, &measured)
 	addRecordLag(&g, &measured, rep.lastLag().History(name))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -138,36 +137,29 @@ func (rep *Reporter) measureKafka(ctx context.Context, d *coordinator.Descriptio
 	}
 	rep.includeTopics(ctx, &g, topics)
 	measured := rep.lag.Meter.Measure(ctx, g)
-	doubtUncommitted(&measured)
+	doubtUncommitted(&measured, d)
 	return measured
 }
 
-// doubtUncommitted keeps the lag of a topic without any commit from passing for 0. Members on Kafka may have begun anywhere in it. The
-// lag of the whole group is unknown only if it has no other.
-func doubtUncommitted(g *lag.GroupLag) {
-	var records int64
-	known := false
-	for i := range g.Topics {
-		t := &g.Topics[i]
-		if t.Err != nil || slices.ContainsFunc(t.Partitions, func(p lag.PartitionLag) bool { return !p.Unread }) {
-			known = true
-			continue
+// doubtUncommitted makes the lag unknown where a member reads a partition that has records and no commit. On Kafka it may have begun
+// anywhere there, and the lag of the other partitions must not pass for that of the group.
+func doubtUncommitted(g *lag.GroupLag, d *coordinator.Description) {
+	records, all := make(map[*lag.TopicLag]int64), int64(0)
+	for i := range d.Members {
+		for _, assigned := range assignmentJSON(d, i) {
+			t := g.Topic(assigned.Topic)
+			for _, number := range assigned.Partitions {
+				if p := t.Partition(number); p != nil && p.Unread && p.End > p.From {
+					records[t] += p.End - p.From
+					all += p.End - p.From
+				}
+			}
 		}
-		var inTopic int64
-		for _, p := range t.Partitions {
-			inTopic += p.End - p.From
-		}
-		t.Err, records = noCommit(inTopic), records+inTopic
 	}
-	if !known {
-		g.Err = cmp.Or(g.Err, noCommit(records))
+	noCommit := func(records int64) error {
+		return fmt.Errorf("partitions without a commit have up to %s", attention.Count(int(records), "record"))
 	}
-}
-
-// noCommit returns nil if no record can be waiting.
-func noCommit(records int64) error {
-	if records == 0 {
-		return nil
+	for t, n := range records {
+		t.Err, g.Err = cmp.Or(t.Err, noCommit(n)), cmp.Or(g.Err, noCommit(all))
 	}
-	return fmt.Errorf("the group has no commit, and up to %s may be waiting", attention.Count(int(records), "record"))
 }

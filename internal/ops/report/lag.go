@@ -162,7 +162,7 @@ func lagJSON(a *lag.Amount, at time.Time) httpapi.RecordLag {
 	if a.Err != nil {
 		return httpapi.RecordLag{LagError: a.Err.Error()}
 	}
-	out := httpapi.RecordLag{LagRecords: new(a.Records()), LagEstimated: a.Estimated, ParkedRecords: a.ParkedRecords()}
+	out := httpapi.RecordLag{LagRecords: new(a.Records()), LagEstimated: a.Estimated, LagUndecided: a.Undecided, ParkedRecords: a.ParkedRecords()}
 	if age, ok := a.Age(at); ok {
 		out.LagSeconds = seconds(age)
 	}
