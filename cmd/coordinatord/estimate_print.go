@@ -125,11 +125,11 @@ func conclusion(r *estimate.Report, rule order.Rule) []string {
 	if rule.By != order.None && !rule.Together {
 		command += " --keyless spread"
 	}
-	return []string{
-		fmt.Sprintf("With %s, lanes are %s times as fast as today.", plural(s.Consumers, "consumer"), times(s.Lanes/s.Plain)),
-		"To use them, point the group's bootstrap.servers at a daemon, and run:",
-		command,
+	gain := fmt.Sprintf("With %s, lanes are %s times as fast as today.", plural(s.Consumers, "consumer"), times(s.Lanes/s.Plain))
+	if times(s.Lanes/s.Plain) == times(1) {
+		return []string{gain, "So Kafka alone does as well with that many, unless a backlog lies in only some partitions."}
 	}
+	return []string{gain, "To use them, point the group's bootstrap.servers at a daemon, and run:", command}
 }
 
 // alternatives is like conclusion, for workers and a view.

@@ -56,6 +56,7 @@ func TestEstimateNeedsOnlyReadAndNoDaemon(t *testing.T) {
 	require.Regexp(t, `(?s)\n64 +1\.0 +2\.7 +4\.0 +█.*lanes are 2\.7 times as fast as today.*\n  coordinatord lanes enable GROUP\n$`, r.stdout)
 	require.NotRegexp(t, `VIEW|WORKERS|views create`, r.stdout)
 	require.Regexp(t, `lanes enable GROUP --keyless spread\n$`, as("reader", "--topic", "orders", "--keyless", "spread").stdout)
+	require.Regexp(t, `1\.0 times as fast as today\.\nSo Kafka alone does as well.*\n$`, as("reader", "--topic", "orders", "--consumers", "1").stdout)
 	require.Regexp(t, `lanes enable GROUP --order-by none\n$`, as("reader", "--topic", "orders", "--order-by", "none").stdout)
 
 	r = as("reader", "--topic", "orders", "--verbose")
