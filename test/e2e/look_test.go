@@ -245,6 +245,21 @@ func groupsAt(t *testing.T, bootstrap string, states ...string) (groups []string
 	return groups
 }
 
+func TestTheLagOnKafkaWithAPartitionThatLacksACommit(t *testing.T) {
+	t.Parallel()
+	_, d, kafka, _ := bothSides(t, "--coordinate-groups", "none")
+	client := kafkaClient(t, kafka.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	_, err := kadm.NewClient(client).CreateTopic(testContext(t), 2, 1, nil, "two")
+	require.NoError(t, err)
+	for _, partition := range []int32{0, 0, 0, 1} {
+		require.NoError(t, client.ProduceSync(testContext(t), &kgo.Record{Topic: "two", Partition: partition}).FirstErr())
+	}
+	kafka.commit("behind", "two", 0)
+	kafka.commit("caught-up", "two", 3)
+	d.awaitOutput("groups describe behind", `^lag: +~3 records`)
+	d.awaitOutput("groups describe caught-up", `^lag: +unknown: partitions without a commit have up to 1 record$`)
+}
+
 func TestEachGroupIsListedOnceByItsHome(t *testing.T) {
 	t.Parallel()
 	for name, versions := range map[string]*kversion.Versions{"new brokers": kversion.Stable(), "old brokers": kversion.V2_8_0()} {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -137,29 +138,43 @@ func (rep *Reporter) measureKafka(ctx context.Context, d *coordinator.Descriptio
 	}
 	rep.includeTopics(ctx, &g, topics)
 	measured := rep.lag.Meter.Measure(ctx, g)
-	doubtUncommitted(&measured, d)
+	doubtUncommitted(&measured, assignedIn(d))
 	return measured
 }
 
-// doubtUncommitted makes the lag unknown where a member reads a partition that has records and no commit. On Kafka it may have begun
-// anywhere there, and the lag of the other partitions must not pass for that of the group.
-func doubtUncommitted(g *lag.GroupLag, d *coordinator.Description) {
-	records, all := make(map[*lag.TopicLag]int64), int64(0)
+// assignedIn returns the partitions of a group's members, by topic. Without any, the next members may read all, and it returns nil.
+func assignedIn(d *coordinator.Description) (assigned map[string][]int32) {
 	for i := range d.Members {
-		for _, assigned := range assignmentJSON(d, i) {
-			t := g.Topic(assigned.Topic)
-			for _, number := range assigned.Partitions {
-				if p := t.Partition(number); p != nil && p.Unread && p.End > p.From {
-					records[t] += p.End - p.From
-					all += p.End - p.From
-				}
+		for _, t := range assignmentJSON(d, i) {
+			if assigned == nil {
+				assigned = make(map[string][]int32)
 			}
+			assigned[t.Topic] = append(assigned[t.Topic], t.Partitions...)
 		}
 	}
-	noCommit := func(records int64) error {
-		return fmt.Errorf("partitions without a commit have up to %s", attention.Count(int(records), "record"))
+	return assigned
+}
+
+// doubtUncommitted marks the lag of a group on Kafka that reads partitions without a commit, in which it may have begun anywhere.
+func doubtUncommitted(g *lag.GroupLag, assigned map[string][]int32) {
+	var all int64
+	for i := range g.Topics {
+		t, records := &g.Topics[i], int64(0)
+		for _, p := range t.Partitions {
+			if p.Unread && (assigned == nil || slices.Contains(assigned[t.Name], p.Partition)) {
+				records += p.End - p.From
+			}
+		}
+		doubt(&t.Amount, records)
+		all += records
 	}
-	for t, n := range records {
-		t.Err, g.Err = cmp.Or(t.Err, noCommit(n)), cmp.Or(g.Err, noCommit(all))
+	doubt(&g.Amount, all)
+}
+
+// doubt makes a lag an estimate if further records may belong to it, and unknown if they would be the greater part.
+func doubt(a *lag.Amount, further int64) {
+	a.Estimated = a.Estimated || further > 0
+	if a.Err == nil && further > a.Records() {
+		a.Err = fmt.Errorf("partitions without a commit have up to %s", attention.Count(int(further), "record"))
 	}
 }
