@@ -137,16 +137,16 @@ func (o overview) limit() (limit, next string) {
 		return "it has no members, and " + limit, "if they keep crashing, see the advice below; otherwise start them"
 	case len(o.Members) == 0:
 		return "it has no members", "start its consumers, unless they assign partitions themselves"
-	case len(o.Stalls) > 0:
-		return o.stalled()
 	case slices.ContainsFunc(o.Members, func(m httpapi.Member) bool { return m.Silent }):
 		return "a member has fallen silent, and its records wait until its session ends", "find it in the table below, and look for a crash in its log"
+	case len(o.Stalls) > 0:
+		return o.stalled()
 	case o.isMerging():
 		return "its lanes are being merged, and the faster ones may wait for the slowest", "wait; a note below names any cause that lasts"
 	case o.Lanes != nil && o.Lanes.Rate != nil && o.Lanes.Rate.Reached:
 		return rateText(o.Lanes.MaxRate), "for more, raise --max-rate of lanes enable"
 	case o.isBehind() && o.LagUndecided:
-		return "its oldest record waits for a producer's open transaction", "end that transaction; kafka-transactions find-hanging finds one that hangs"
+		return "its oldest record waits for a producer's open transaction", "nothing, if the producer commits so seldom; otherwise look at it, or run kafka-transactions find-hanging"
 	case o.isBehind():
 		return o.bottleneck()
 	case len(o.Parked) > 0:

@@ -15,7 +15,7 @@ const maxShownStalls = 5
 // stuckKeysText has the lines of a group's stalled offsets, its probe and its parked keys.
 func stuckKeysText(g overview) string {
 	var b strings.Builder
-	for _, line := range slices.Concat(stallLines(g), probeLines(g.Lanes)) {
+	for _, line := range slices.Concat(stallLines(g), queuedLines(g.Queued), probeLines(g.Lanes)) {
 		b.WriteString(printable(line) + "\n")
 	}
 	if len(g.Parked) > 0 {
@@ -37,6 +37,14 @@ func stallLines(g overview) (lines []string) {
 	}
 	if s := firstRead(g.Stalls); s != nil {
 		lines = append(lines, stallAdvice(g, s)...)
+	}
+	return lines
+}
+
+func queuedLines(queued []laneconfig.Stall) (lines []string) {
+	for _, s := range queued[:min(len(queued), maxShownStalls)] {
+		lines = append(lines, fmt.Sprintf("possibly stalled: %s/%d at offset %d, for %s; its consumer works off another partition, which is normal unless it has paused or retries this one",
+			s.Topic, s.Partition, s.Offset, time.Duration(s.Seconds)*time.Second))
 	}
 	return lines
 }

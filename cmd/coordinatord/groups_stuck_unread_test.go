@@ -15,3 +15,8 @@ func TestOnlyARecordThatWasReadGetsTheAdviceToPark(t *testing.T) {
 	g.Stalls = append(g.Stalls, laneconfig.Stall{Topic: "t", Partition: 3})
 	require.Contains(t, stallLines(overview{Group: &g}), "  coordinatord keys park --group g --topic t --partition PARTITION --offset OFFSET")
 }
+
+func TestAQueuedPartitionGetsNoAdviceToPark(t *testing.T) {
+	g := httpapi.Group{Queued: []laneconfig.Stall{{Topic: "t", Partition: 2, Offset: 7, Seconds: 61}}}
+	require.Regexp(t, `^possibly stalled: t/2 at offset 7, for 1m1s; .*paused or retries this one\n$`, stuckKeysText(overview{Group: &g}))
+}

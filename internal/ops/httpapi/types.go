@@ -152,6 +152,8 @@ type Group struct {
 	Lanes *laneconfig.Group `json:"lanes,omitempty"` // absent: lanes are off, and no partition is split
 
 	Stalls []laneconfig.Stall `json:"stalls,omitempty"` // those with a commit first, then the longest; parked keys are none
+	// Queued are the whole partitions that stand still while their members work off a backlog in others.
+	Queued []laneconfig.Stall `json:"queued,omitempty"`
 }
 
 // ConsumerGroup has the additional fields of a [Group] of the type consumer (KIP-848), whose Generation is the group epoch.

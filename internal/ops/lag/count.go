@@ -152,7 +152,7 @@ func (c *counter) amount(p *part) (a Amount) {
 	default:
 		c.suspended = append(c.suspended, at)
 	}
-	undecided := !found && !p.uncommitted && from <= c.stable && at >= c.stable && c.stable < c.end
+	undecided := !found && !p.uncommitted && p.committed <= c.stable && at >= c.stable && c.stable < c.end
 	sampled := c.addStable(&a, p.filter, at, found || at > from)
 	p.hasMore = sampled != nil
 	if open := c.end - max(at, c.stable); open > 0 { // whether these count is decided when the first open transaction ends

@@ -236,6 +236,9 @@ func TestRecordsBehindAnOpenTransaction(t *testing.T) {
 		require.EqualValues(t, 80, got.Records())
 		requireAge(t, got, time.Minute)
 		require.True(t, got.Undecided)
+		m.emptyUntil = 50
+		require.True(t, meter.Measure(t.Context(), g).Undecided, "the cache knows that some keys have no record at its start")
+		m.emptyUntil = 0
 		require.False(t, meter.Measure(t.Context(), readerAt(kind, 5).group()).Undecided, "older records wait for the consumer")
 		m.stable = 0
 		requireCounted(t, meter.Measure(t.Context(), g), 0, 0)

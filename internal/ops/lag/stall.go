@@ -49,7 +49,9 @@ func (g *GroupLag) addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
 			f.SumAtEnd += part.committed
 		}
 		offset := max(part.next, part.from)
-		if part.amount.Records() == 0 || offset >= p.log.stable {
+		// Offsets behind an open transaction are not read. A member that reads them too owes a commit, unless only a marker may be left.
+		isOpen := offset >= p.log.stable
+		if part.amount.Records() == 0 || isOpen && (!part.uncommitted || !part.allKeys() || offset+1 >= p.log.end) {
 			continue
 		}
 		h := stall.Head{Topic: t.Name, Partition: p.Partition, At: offset, Offset: offset, Time: part.amount.oldest, Slots: part.Slots, End: p.log.stable}
@@ -64,7 +66,7 @@ func (g *GroupLag) addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
 			h.Evidence = stall.Unplaced
 		case part.next < 0:
 			h.Evidence = stall.Unread
-		case part.next == part.committed && !part.hasMore:
+		case part.next == part.committed && !part.hasMore && !isOpen:
 			h.Evidence = stall.Last
 		}
 		if p.log.unreadable != nil {
@@ -80,6 +82,12 @@ func (g *GroupLag) addHeads(f *stall.Facts, t *TopicLag, p *PartitionLag) {
 func (r *Round) Stalls(now *GroupLag) []stall.Stall {
 	stalls := now.watched(r.watches[now.Name]).Suspects()
 	return stalls[:min(len(stalls), maxStalls)]
+}
+
+// Queued is like [Round.Stalls] for [stall.Watch.Queued].
+func (r *Round) Queued(now *GroupLag) []stall.Stall {
+	queued := now.watched(r.watches[now.Name]).Queued()
+	return queued[:min(len(queued), maxStalls)]
 }
 
 // Survey is the stalls of all groups.

@@ -163,6 +163,12 @@ func TestProvenStalls(t *testing.T) {
 			s.stays(false, stall.Patience)
 			s.stays(true, stall.Patience)
 		},
+		"a hang behind an open transaction, which only a reader of uncommitted records can have": func(s *story) {
+			s.stable = 3
+			s.stays(false, long)
+			s.answer.Uncommitted = true
+			s.stalls()
+		},
 		"a lane that is ahead waits for its member's older records, although a rebalance has made that fetch it again": func(s *story) {
 			const half = 1 << 31
 			s.write(1000, 10, evenKeys)

@@ -93,6 +93,7 @@ func (rep *Reporter) Group(ctx context.Context, name string) (httpapi.Group, boo
 	excludeParked(&g, &measured)
 	addRecordLag(&g, &measured, rep.lastLag().History(name))
 	g.Stalls = stallsJSON(rep.lastLag().Stalls(&measured))
+	g.Queued = stallsJSON(rep.lastLag().Queued(&measured))
 	return g, true, nil
 }
 

@@ -274,6 +274,22 @@ func (w *Watch) Suspects() []Stall {
 	})
 }
 
+// Queued returns the whole partitions that have long stood still, and are no [Watch.Suspects] only because their members work off other
+// backlogs. Their fetches are not followed, so nothing tells one that waits in a client's queue from one that is paused or retried.
+func (w *Watch) Queued() []Stall {
+	if w == nil || w.last.Members == 0 {
+		return nil
+	}
+	queued := Watch{last: w.last, habit: w.habit}
+	for _, r := range w.rests {
+		if r.Slots == keyrange.Whole() && !r.stalled && !r.due.IsZero() && w.last.Now.Sub(r.since) < suspectAfter {
+			r.since = r.due
+			queued.rests = append(queued.rests, r)
+		}
+	}
+	return queued.list(func(r rest) bool { return w.last.Now.Sub(r.since) >= Patience+w.last.Turn })
+}
+
 // Doubts returns the last records at which the members have long stayed, while nothing shows whether they hang there or commit that offset.
 func (w *Watch) Doubts() []Stall {
 	return w.list(func(r rest) bool { return r.overdue && w.habit == unknown && w.doubts(r) })

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/lane/progress"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // The tests of package lag tell whole stories, on a model of a log.
@@ -28,4 +31,18 @@ func TestAnEmptyGroupLosesItsStallAtLast(t *testing.T) {
 	w.advanced = left
 	require.True(t, w.Wants(after(restartsWithin)))
 	require.False(t, w.Wants(after(restartsWithin+1)), "it was stopped with a backlog")
+}
+
+func TestAWholePartitionBehindAnotherBacklogIsOnlyQueued(t *testing.T) {
+	var w *Watch
+	reader := progress.Reader{Member: "m"}
+	for second := range int64(3 * Patience / time.Second) {
+		w = w.Next(&Facts{Now: time.Unix(1000+second, 0), Members: 1, Unmeasured: func(Place) bool { return false }, Heads: []Head{
+			{Place: Place{"t", 0, 20}, Offset: 20, Slots: keyrange.Whole(), End: 1000, Reader: reader},
+			{Place: Place{"t", 1, second}, Offset: second, Slots: keyrange.Whole(), End: 1000, Reader: reader},
+		}})
+		require.Empty(t, w.Suspects())
+		require.Equal(t, second >= int64(Patience/time.Second), len(w.Queued()) == 1, "after %d s", second)
+	}
+	require.Equal(t, []Stall{{Topic: "t", Offset: 20, Slots: keyrange.Whole(), For: 3*Patience - time.Second}}, w.Queued())
 }
