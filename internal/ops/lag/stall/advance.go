@@ -35,9 +35,14 @@ func (a *advance) to(h Head) *advance {
 
 // isBefore reports whether the member works on older records than a head.
 func (a *advance) isBefore(h Head) bool {
+	return a.isBelow(h) || a != nil && !a.time.IsZero() && a.time.Before(h.Time)
+}
+
+// isBelow is like isBefore, within the head's own partition.
+func (a *advance) isBelow(h Head) bool {
 	if a == nil {
 		return false
 	}
 	offset, has := a.offsets[h.partition()]
-	return has && offset < h.Offset || !a.time.IsZero() && a.time.Before(h.Time)
+	return has && offset < h.Offset
 }

@@ -211,8 +211,9 @@ func (w *Watch) follow(r rest, h Head, before *Facts, advanced *advance) rest {
 		return rest{Head: h, since: r.since}
 	}
 	r.passTo(h.Reader.Member, f.Readers)
-	balks := h.Reader.Balks || h.Offset < h.Reader.Overtaken || r.crashes
-	look := progress.Look{Owed: true, Busy: advanced != nil, Balks: balks && !advanced.isBefore(h)}
+	// A record that its member has passed over is fetched already, so older records of other partitions do not explain its wait.
+	balks := (h.Reader.Balks || r.crashes) && !advanced.isBefore(h) || h.Offset < h.Reader.Overtaken && !advanced.isBelow(h)
+	look := progress.Look{Owed: true, Busy: advanced != nil, Balks: balks}
 	if look.Resets() && !r.stalled {
 		r.since = f.Now
 	}
