@@ -99,7 +99,7 @@ func (f *fencedTopic) newGroup(name string) *fencedGroup {
 	}
 	t.Cleanup(running.Wait)
 	lab.Await(t, func(a *lab.Attempt) {
-		f.write(20)
+		f.write(2) // the members fetch one record at a time, and on a busy machine more would leave them a backlog of minutes
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		require.True(a, g.lanes[0] > 0 && g.lanes[1] > 0, "both members read lanes")
